@@ -351,6 +351,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             AppliedRevision = Reconciler.AppliedRevision,
             Tunnel = TunnelKeys?.Published(),
             HostRoutes = _host.Routes,
+            Lans = _host.Lans,
             HostNetworks = _options.HostNetworks,
             NameServers = _host.NameServers,
             VrrpSources = FloatingVips.Sources,
@@ -389,7 +390,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         // Every node follows this MTU, so a link that is away for a moment must not change it.
         var mtu = UnderlayMtu.Read(socket, Membership.HostAddress, others.Select(node => node.Address))
             ?? Follower.Current.Nodes.GetValueOrDefault(Membership.NodeId)?.UnderlayMtu ?? UnderlayMtu.Default;
-        return new HostState(mtu, HostIPv6.IsInUse(socket), HostFacts.Routes(socket, Membership.HostAddress),
+        var routes = HostFacts.Routes(socket);
+        return new HostState(mtu, HostIPv6.IsInUse(socket), routes, HostFacts.Lans(socket, routes),
             HostFacts.NameServers(_options.ResolvConf, _options.Upstreams.Concat(_options.DomainUpstreams.SelectMany(one => one.Upstreams)),
                 _options.ResolverAddresses));
     }
@@ -454,7 +456,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         return secret;
     }
 
-    private sealed record HostState(int Mtu, bool UsesIPv6, IReadOnlyList<IPNetwork> Routes, IReadOnlyList<IPAddress> NameServers);
+    private sealed record HostState(int Mtu, bool UsesIPv6, IReadOnlyList<IPNetwork> Routes, IReadOnlyList<IPNetwork> Lans,
+        IReadOnlyList<IPAddress> NameServers);
 
     private static partial class Log
     {

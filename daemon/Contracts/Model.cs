@@ -126,6 +126,10 @@ public sealed record Node
     /// <summary>Prefixes the node's own routing table has, defaults and our own networks excluded: subnets must not overlap them.</summary>
     public IReadOnlyList<IPNetwork> HostRoutes { get; set; } = [];
 
+    /// <summary>Those of <see cref="HostRoutes"/> that the host is directly connected to; null: it runs an earlier release.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<IPNetwork>? Lans { get; init; }
+
     /// <summary>The DNS servers that the node and its host use: subnets must not contain them.</summary>
     public IReadOnlyList<IPAddress> NameServers { get; set; } = [];
 
@@ -177,6 +181,9 @@ public sealed record Node
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
+
+    /// <summary>Whether one of <see cref="HostRoutes"/> is a LAN, which no network may overlap however wide it is.</summary>
+    public bool IsLan(IPNetwork route) => Lans?.Contains(route) ?? route.Contains(HostAddress);
 
     /// <summary>Whether this record has a demotion that another record of the same node lacks.</summary>
     public bool WasDemotedSince(Node other) =>

@@ -173,6 +173,9 @@ public sealed record HeartbeatRequest
     /// <summary>The node's clock when it sent this; 0: from before this was said.</summary>
     public long UnixMs { get; init; }
     public IReadOnlyList<IPNetwork>? HostRoutes { get; init; }
+
+    /// <inheritdoc cref="Node.Lans"/>
+    public IReadOnlyList<IPNetwork>? Lans { get; init; }
     public IReadOnlyList<IPAddress>? NameServers { get; init; }
     public IReadOnlyList<string>? HostNetworks { get; init; }
 

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Telemetry;
@@ -258,6 +259,8 @@ internal sealed class FloatingVipInstance : IDisposable
         var waiting = WithoutAddress(routers);
         if (Plan.Unfit is { } unfit)
             next = (0, unfit);
+        else if (next.Priority > 0 && InterfaceWithoutIPv6() is { } link)
+            next = (0, $"IPv6 is disabled on {link}, and the floating VIP has an IPv6 address");
         else if (next.Priority > 0 && waiting is not null)
             next = (0, $"the interface has " +
                 $"no {(waiting.Config.Family == System.Net.Sockets.AddressFamily.InterNetwork ? "IPv4" : "link-local IPv6")} address to " +
@@ -302,6 +305,11 @@ internal sealed class FloatingVipInstance : IDisposable
         _contestedAt = rivals.Select(heard => heard.At).Append(routers[0].LastTransitionAt).Append(_contestedAt).Max();
         return new Tenure(_contestedAt, "-");
     }
+
+    // An IPv4 router can own excluded IPv6 addresses, and would win the election and then fail to add them.
+    private string? InterfaceWithoutIPv6() => Plan.Members
+        .Where(member => member.Config.Owned.Any(own => Prefixes.Bits(own.Address) == 128))
+        .Select(member => member.AddressInterface ?? member.Interface).FirstOrDefault(link => !HostIPv6.IsEnabledOn(link));
 
     // A router that was opened with an address starts a moment later, on its own thread: until then it is not at fault.
     private VrrpRouter? WithoutAddress(ImmutableArray<VrrpRouter> routers)

@@ -49,7 +49,7 @@ public static class HostFacts
     /// Prefixes of the host's main table, and the subnets in a VPN's own table. Defaults, link-local and multicast prefixes, and the routes
     /// of our own links are left out.
     /// </summary>
-    public static IReadOnlyList<IPNetwork> Routes(NetlinkSocket socket, IPAddress nodeAddress)
+    public static IReadOnlyList<IPNetwork> Routes(NetlinkSocket socket)
     {
         var ours = new RouteLinks(socket).Dump()
             .Where(link => link.Alias?.StartsWith("overlaynet:", StringComparison.Ordinal) == true)
@@ -64,13 +64,18 @@ public static class HostFacts
                     || (vpnTables.Contains(route.Table) && route.Destination != NetworkPrefix.Only(route.Destination.BaseAddress)))
                 .Where(route => route.Type == RouteType.Unicast && route.Destination.PrefixLength > 0 && !ours.Contains(route.Interface))
                 .Select(route => route.Destination)
-                // An address on lo or a point-to-point link has no route, and a summary that covers it would pass for its LAN.
-                .Concat(new RouteAddresses(socket).Dump().Where(entry => entry.Address.Equals(nodeAddress))
-                    .Select(entry => NetworkPrefix.Containing(entry.Address, entry.PrefixLength)))
                 .Where(prefix => !IsScoped(prefix.BaseAddress))
                 .Distinct()
                 .OrderBy(prefix => prefix.ToString(), StringComparer.Ordinal),
         ];
+    }
+
+    /// <summary>Those of the routes that are a LAN's own subnet. A VPN's point-to-point link has none, whatever its prefix.</summary>
+    public static IReadOnlyList<IPNetwork> Lans(NetlinkSocket socket, IEnumerable<IPNetwork> routes)
+    {
+        var links = new RouteLinks(socket);
+        var owners = Addresses(socket).ToLookup(one => NetworkPrefix.Containing(one.Address, one.PrefixLength), one => one.Interface);
+        return [.. routes.Where(route => owners[route].Any(index => links.Get(index)?.Flags.HasFlag(LinkFlags.Broadcast) == true))];
     }
 
     /// <summary>The name servers of the host and of the daemon that a network's subnet could cut off.</summary>

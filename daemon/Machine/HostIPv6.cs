@@ -26,5 +26,5 @@ internal static class HostIPv6
 
     public static Endpoint Usable(Endpoint endpoint) => IsInKernel ? endpoint : endpoint.WithoutIPv6();
 
-    private static bool IsEnabledOn(string link) => IsInKernel && Sysctl.Read($"net/ipv6/conf/{link}/disable_ipv6") == "0";
+    public static bool IsEnabledOn(string link) => IsInKernel && Sysctl.Read($"net/ipv6/conf/{link}/disable_ipv6") == "0";
 }

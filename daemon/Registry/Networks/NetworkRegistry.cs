@@ -199,7 +199,7 @@ public sealed class NetworkRegistry(RegistryCore core)
     private static string? FragmentationRemedy(Snapshot snapshot, Node node) =>
         Prefixes.Bits(node.Address) == 128 ? "give the nodes IPv4 addresses"
         : snapshot.DataNodes.FirstOrDefault(other => other.UnderlayMtu > node.UnderlayMtu
-            && other.HostRoutes.Any(route => route.Contains(node.Address) && SubnetAllocation.IsLan(other, route))) is { } wider
+            && other.Lans?.Any(lan => lan.Contains(node.Address)) == true) is { } wider
             ? $"give its neighbour '{wider.Name}' the same MTU"
             : null;
 

@@ -86,10 +86,6 @@ internal static class SubnetAllocation
         return null;
     }
 
-    /// <summary>The most specific route to a node's own address is taken for its LAN, however wide it is.</summary>
-    public static bool IsLan(Node node, IPNetwork route) => route.Contains(node.HostAddress)
-        && !node.HostRoutes.Any(other => other.PrefixLength > route.PrefixLength && other.Contains(node.HostAddress));
-
     /// <param name="mayCover">Whether a route that is wider than the subnet is no obstacle.</param>
     private static (Node Node, IPNetwork Route)? FindHostRoute(Snapshot snapshot, IPNetwork subnet, Func<IPNetwork, bool> mayCover)
     {
@@ -98,12 +94,11 @@ internal static class SubnetAllocation
             foreach (var route in node.HostRoutes)
             {
                 if (!NetworkPrefix.IsDefaultRoute(route) && Prefixes.Overlap(subnet, route)
-                    && (route.PrefixLength >= subnet.PrefixLength || !mayCover(route) || IsLan(node, route)))
+                    && (route.PrefixLength >= subnet.PrefixLength || !mayCover(route) || node.IsLan(route)))
                     return (node, route);
             }
-            var own = new IPNetwork(node.Address, Prefixes.Bits(node.Address));
-            if (Prefixes.Overlap(subnet, own))
-                return (node, own);
+            if (new[] { node.Address, node.HostAddress }.FirstOrDefault(subnet.Contains) is { } own)
+                return (node, NetworkPrefix.Only(own));
         }
         return null;
     }

@@ -55,6 +55,9 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             Log.NodeReady(core.Logger, node.Name);
             core.Record(Kinds.Node, "ready", node.Name, node.Name, written.Revision);
         }
+        if (written.Value.UnderlayMtu != node.UnderlayMtu && !node.Witness)
+            core.Record(Kinds.Node, "mtu", node.Name, node.Name, written.Revision,
+                $"the underlay's MTU is {written.Value.UnderlayMtu}; networks without --mtu follow the narrowest node");
         WarnOfRoutes(written.Value, node);
         await _reports.TakeAsync(heartbeat, cancel);
         return Answer(written.Value, heartbeat, written.Revision) with { Problem = problem };
@@ -210,6 +213,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             || isNext
             || (heartbeat.Features is not null && (heartbeat.Tunnel != node.Tunnel || !Equals(heartbeat.LocalAddress, node.LocalAddress)))
             || (heartbeat.HostRoutes is not null && !heartbeat.HostRoutes.SequenceEqual(node.HostRoutes))
+            || (heartbeat.Lans is { } lans && node.Lans?.SequenceEqual(lans) != true)
             || (heartbeat.HostNetworks is { } networks && node.HostNetworks?.SequenceEqual(networks) != true)
             || (heartbeat.VrrpSources is { } sources && !sources.SequenceEqual(node.VrrpSources ?? []))
             || (heartbeat.NameServers is not null && !heartbeat.NameServers.SequenceEqual(node.NameServers))
@@ -223,6 +227,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         {
             State = NodeState.Ready,
             HostRoutes = heartbeat.HostRoutes ?? node.HostRoutes,
+            Lans = heartbeat.HostRoutes is null ? node.Lans : heartbeat.Lans,
             HostNetworks = heartbeat.HostNetworks ?? node.HostNetworks,
             VrrpSources = heartbeat.VrrpSources is [] ? null : heartbeat.VrrpSources ?? node.VrrpSources,
             NameServers = heartbeat.NameServers ?? node.NameServers,

@@ -69,7 +69,8 @@ internal static class NodeIdentityClaims
 
     public static void CheckReachable(IPAddress address)
     {
-        if (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any) || IsMulticast(address))
+        if (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any) || address.Equals(IPAddress.Broadcast)
+            || IsMulticast(address))
             throw Refuse.Invalid("invalid-address", "address", address.ToString(), "other nodes cannot reach this address",
                 "give this host's address on the network that connects the nodes");
     }

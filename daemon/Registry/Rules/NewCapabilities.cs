@@ -144,7 +144,8 @@ internal static class NewCapabilities
 
     /// <summary>Stored fields in the form of <see cref="NewCapability.Stores"/>.</summary>
     public static IReadOnlyList<string> Harmless { get; } =
-        ["Endpoint.missingIpVersions", "Endpoint.restartName", "Node.hostNetworks", "Node.nameServers", "Node.vrrpSources",
+        ["Endpoint.missingIpVersions", "Endpoint.restartName", "Node.hostNetworks", "Node.nameServers", "Node.lans",
+            "Node.vrrpSources",
             "Node.retiredKey", "Node.session", "Node.tunnel", "Network.vniGiven", "Service.formerlyPublished", "Service.publishMode",
             "Node.conflicts", "Node.store", "Node.vipReports", "Node.roleSinceUnixMs", "Network.superseded", .. NewVipSetting.Harmless];
 

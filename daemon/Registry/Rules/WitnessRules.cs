@@ -51,5 +51,5 @@ internal static class WitnessRules
 
     /// <summary>Drops the facts that would restrict subnets, or that would give the witness host access or a tunnel.</summary>
     public static HeartbeatRequest WithoutDataPlane(HeartbeatRequest heartbeat) =>
-        heartbeat with { HostRoutes = [], NameServers = [], HostNetworks = [], Tunnel = null };
+        heartbeat with { HostRoutes = [], Lans = null, NameServers = [], HostNetworks = [], Tunnel = null };
 }

@@ -68,4 +68,23 @@ public sealed class NoIPv6Tests
         connection.AssertAlive();
         job.AssertIPv4Works();
     }
+
+    [Theory]
+    [InlineData("--address", "fenced")]
+    [InlineData("--excluded-address", "fenced")]
+    [InlineData("--excluded-address", "vrrp")]
+    public void A_floating_VIP_with_an_IPv6_address_leaves_a_node_that_disables_IPv6(string option, string mode)
+    {
+        using var cluster = Cluster.Start(2);
+        cluster.Nodes[0].Cli("vip", "create", "--address", "192.0.2.100/24", option, "2001:db8:2::100/64", "--vrid", "52", "--mode", mode,
+            "--interface", "eth0", "--priority", "node1=100", "--priority", "node2=200", "front");
+        bool Holds(int node) => Sh(cluster.Nodes[node].Netns, "ip address").Contains("192.0.2.100");
+        Wait.Until("node2 holds it", () => Holds(1));
+
+        Sh(cluster.Nodes[1].Netns, "sysctl -qw net.ipv6.conf.all.disable_ipv6=1");
+
+        Wait.Until("node1 holds it", () => Holds(0) && !Holds(1));
+        Sh(cluster.Outside, "ping -c 1 -W 5 192.0.2.100; ping -c 1 -W 5 2001:db8:2::100");
+        Assert.Contains("IPv6 is disabled on eth0", cluster.Nodes[1].Cli("vip", "explain", "front").Output);
+    }
 }

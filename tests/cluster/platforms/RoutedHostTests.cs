@@ -40,7 +40,7 @@ public sealed class RoutedHostTests
         var manager = cluster.Nodes[0];
         Sh(cluster.Nodes[1].Netns, $"{AddVpn}; ip route add 0.0.0.0/1 via 192.0.2.254; ip route add 128.0.0.0/1 via 192.0.2.254; " +
             "for to in 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 10.77.0.0/16 fd00::/8 8000::/1; do ip route add $to dev vpn0; done; " +
-            "ip route add 10.78.0.0/24 dev vpn0 table 52; ip rule add priority 5270 table 52");
+            "ip address add 100.64.0.2/10 dev vpn1; ip route add 10.78.0.0/24 dev vpn0 table 52; ip rule add priority 5270 table 52");
         Form(cluster);
         using var job = new HostJob(cluster);
 
@@ -50,7 +50,7 @@ public sealed class RoutedHostTests
         manager.Cli("network", "create", "--subnet", "192.168.7.0/24", "home");
         Assert.Contains("--allow-overlap", manager.TryCli("network", "create", "--subnet", "10.77.1.0/24", "part").Error);
         manager.Cli("network", "create", "--subnet", "10.77.1.0/24", "--allow-overlap", "part");
-        Assert.All(["10.78.0.0/24", "192.0.2.128/25"], subnet => Assert.Contains("overlaps the existing route",
+        Assert.All(["10.78.0.0/24", "192.0.2.128/25", "100.70.0.0/24"], subnet => Assert.Contains("overlaps the existing route",
             manager.TryCli("network", "create", "--subnet", subnet, "--allow-overlap", "taken").Error));
     }
 

@@ -154,8 +154,8 @@ public sealed class MetricsTests(ReadableCluster readable)
         Assert.Equal("healthy", (string?)web1["labels"]!["__meta_overlaynet_state"]);
         Assert.Empty(System.Text.Json.Nodes.JsonNode.Parse(
             readable.Ask(readable.Cluster.Nodes[2], "/v1/sd/prometheus?service=none").Output)!.AsArray());
-        Assert.Contains("did you mean ?service=", readable.Ask(readable.Cluster.Nodes[2], "/v1/sd/prometheus?servce=web").Output,
-            StringComparison.Ordinal);
+        Assert.Contains("unknown query parameter 'servce' has no effect",
+            readable.Ask(readable.Cluster.Nodes[2], "/v1/sd/prometheus?servce=web", "-i").Output, StringComparison.Ordinal);
     }
 
     internal static double Value(string page, string series) =>
