@@ -47,8 +47,8 @@ public sealed class ReadableCluster : IDisposable
     public Container Reader { get; }
 
     /// <summary>What a node answers over TCP, from the reader's place in the overlay.</summary>
-    public CommandResult Ask(ClusterNode node, string path) =>
-        Reader.Exec("curl", "-s", "-m", "10", $"http://{node.Address}:{MetricsPort}{path}").Succeeded();
+    public CommandResult Ask(ClusterNode node, string path, params string[] options) =>
+        Reader.Exec("curl", ["-s", "-m", "10", .. options, $"http://{node.Address}:{MetricsPort}{path}"]).Succeeded();
 
     /// <summary>What a node's Consul API answers, with its headers.</summary>
     public ConsulAnswer Consul(ClusterNode node, string path, params string[] more)
