@@ -73,6 +73,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         {
             account.Try(network.Name, "set the filter for reused addresses",
                 () => nft.Use(netns, kernel => InboundFilter.Apply(account, network, kernel)));
+            account.Try(network.Name, "limit TCP segments", () => nft.Use(netns, kernel => MssClamp.Apply(account, network, kernel)));
             account.Try(network.Name, "set the anti-spoofing address filter", () => nft.Use(netns,
                 kernel => AddressFilter.Apply(account, config, network, links.Dump().Select(link => link.Name).ToHashSet(), kernel)));
         }

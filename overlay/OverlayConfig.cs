@@ -92,6 +92,9 @@ public sealed record OverlayNetwork
     /// <summary>Bytes; 0: the underlay's less the encapsulation (<see cref="OverlayMtu"/>).</summary>
     public int Mtu { get; init; }
 
+    /// <summary>The largest packet that reaches every node in one piece, where that is less than <see cref="Mtu"/>.</summary>
+    public int? PathMtu { get; init; }
+
     /// <summary>No way to the outside: no default route in containers, no NAT.</summary>
     public bool Internal { get; init; }
 

@@ -8,8 +8,6 @@ namespace OverlayNet.Overlay;
 internal static class PeerFirewall
 {
     private const string Mss = "mss";
-    private const byte Tcp = 6, Syn = 2;
-    private const int TcpFlagsOffset = 13, TcpHeaders4 = 40, TcpHeaders6 = 60;
     private static readonly NfTable Table = new(NfFamily.Inet, "overlaynet-peers");
 
     /// <summary>In the tunnel's namespace. WireGuard has checked the source addresses.</summary>
@@ -42,8 +40,7 @@ internal static class PeerFirewall
                 Rule("only replies reach the node", e => e.MatchInputPrefix(PeerLink.Prefix).NotEstablished().Drop()))
             .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter),
                 Rule("only exported services", e => e.MatchInputPrefix(PeerLink.Prefix).NotEstablished().Translated(false).Drop()),
-                Rule("TCP handshakes", e => e.MatchL4Protocol(Tcp).Payload(NfPayloadBase.Transport, TcpFlagsOffset, 1, 0)
-                    .Bitwise(0, 0, [Syn], [0]).Compare(NfCompare.NotEqual, 0, [0]).Verdict(NfVerdict.Jump(Mss))))
+                Rule("TCP handshakes", e => e.TcpHandshake().Verdict(NfVerdict.Jump(Mss))))
             .With(new NfChain(Mss), network.PeerLinks.SelectMany(ClampMss))
             .With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat - 10),
                 Rule("to other clusters as this node", e => e.MatchOutputPrefix(PeerLink.Prefix).Masquerade())));
@@ -53,7 +50,7 @@ internal static class PeerFirewall
         from isIPv6 in link.Addresses.Select(address => address.IsIPv6())
         from isInbound in new[] { true, false }
         select Rule($"segments fit {link.Name}", e => (isInbound ? e.MatchInputInterface(link.Name) : e.MatchOutputInterface(link.Name))
-            .Family(isIPv6).LowerTcpMss((ushort)(link.Mtu - (isIPv6 ? TcpHeaders6 : TcpHeaders4))));
+            .Family(isIPv6).FitTcpMss(link.Mtu, isIPv6));
 
     private static bool Apply(Reconciliation account, string scope, NetworkNamespace netns, OwnedTable? table)
     {

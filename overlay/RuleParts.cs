@@ -100,4 +100,15 @@ internal static class RuleParts
 
     private static NfExpressions HasBits(this NfExpressions e, NfCt key, uint bits, bool any) => e.Ct(key, 0)
         .Bitwise(0, 0, BitConverter.GetBytes(bits), new byte[4]).Compare(any ? NfCompare.NotEqual : NfCompare.Equal, 0, new byte[4]);
+
+    /// <summary>A SYN or a SYN-ACK.</summary>
+    internal static NfExpressions TcpHandshake(this NfExpressions e)
+    {
+        const byte tcp = 6, flagsOffset = 13, syn = 2;
+        return e.MatchL4Protocol(tcp).Payload(NfPayloadBase.Transport, flagsOffset, 1, 0).Bitwise(0, 0, [syn], [0])
+            .Compare(NfCompare.NotEqual, 0, [0]);
+    }
+
+    /// <summary>Lowers the MSS to the MTU less the IP and TCP headers.</summary>
+    internal static NfExpressions FitTcpMss(this NfExpressions e, int mtu, bool ipv6) => e.LowerTcpMss((ushort)(mtu - (ipv6 ? 60 : 40)));
 }

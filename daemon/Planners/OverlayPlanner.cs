@@ -168,6 +168,7 @@ public static class OverlayPlanner
                 .ToHashSet();
         var endpoints = snapshot.EndpointsOf(network).OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal);
         var (all, vteps) = (new Vteps(snapshot.ClusterId, snapshot.Nodes.Values), new Dictionary<string, IPAddress>());
+        var mtu = NetworkMtu.Of(snapshot, network, node.UnderlayAddress, node.UnderlayMtu);
         return new OverlayNetwork
         {
             Name = network.Name,
@@ -189,7 +190,8 @@ public static class OverlayPlanner
             },
             VipMac = own is null ? null : VipMac,
             ExtraNeighbours = own is null ? [] : sameServices?.VipMac is not null ? sameServices.ExtraNeighbours : Vips(snapshot, network),
-            Mtu = NetworkMtu.Of(snapshot, network, node.UnderlayAddress, node.UnderlayMtu),
+            Mtu = mtu,
+            PathMtu = NetworkMtu.PathOf(snapshot, network, node.UnderlayAddress, node.UnderlayMtu) is var path && path < mtu ? path : null,
             Internal = network.Internal,
             Encrypted = network.Encrypted,
             TunnelUsesIPv4 = network.Encrypted && all.TunnelUsesIPv4,

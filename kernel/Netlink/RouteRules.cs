@@ -57,10 +57,12 @@ public sealed record RoutingRule
     /// <summary>It also selects by TOS, tunnel ID, VRF or flow label.</summary>
     public bool HasOtherSelector { get; init; }
 
-    /// <summary>It sends all packets, or all without a mark, to a table of its own, as Tailscale's and wg-quick's rules do.</summary>
-    public bool IsForAllTraffic => IsInverted == Mark.HasValue && this is
+    /// <summary>
+    /// It sends all packets, all without a mark, or all for a summary such as 10.0.0.0/8 to a table of its own, as VPNs' rules do.
+    /// </summary>
+    public bool IsForAllTraffic => IsInverted == Mark.HasValue && (Destination is not { } to || NetworkPrefix.IsSummary(to)) && this is
     {
-        Action: RuleAction.ToTable, Table: < 253 or > 255, Source: null, Destination: null, IncomingInterface: null,
+        Action: RuleAction.ToTable, Table: < 253 or > 255, Source: null, IncomingInterface: null,
         OutgoingInterface: null, IpProtocol: null, SourcePorts: null, DestinationPorts: null, Users: null, HasOtherSelector: false,
     };
 

@@ -16,14 +16,16 @@ internal static class NetworkMtu
     private static readonly ConditionalWeakTable<object, Underlays> ByNodes = [];
 
     /// <param name="ownAddress">With <paramref name="ownMtu"/>, this node's underlay, which the registry may not know yet.</param>
-    public static int Of(Snapshot snapshot, Network network, IPAddress ownAddress, int ownMtu)
+    public static int Of(Snapshot snapshot, Network network, IPAddress ownAddress, int ownMtu) =>
+        network.Mtu > 0 ? network.Mtu : Math.Max(PathOf(snapshot, network, ownAddress, ownMtu), MinOf(network));
+
+    /// <summary>What the narrowest node leaves for the network, whatever MTU the network has.</summary>
+    public static int PathOf(Snapshot snapshot, Network network, IPAddress ownAddress, int ownMtu)
     {
-        if (network.Mtu > 0)
-            return network.Mtu;
         var mtu = OverlayMtu.Of(ownAddress, ownMtu, network.Encrypted);
         if (UnderlaysOf(snapshot).Narrowest is { } node)
             mtu = Math.Min(mtu, MaxAt(snapshot, network, node));
-        return Math.Max(mtu, MinOf(network));
+        return Math.Max(mtu, OverlayMtu.MinIPv4);
     }
 
     /// <summary>The largest MTU whose packets reach a node from all others in one piece.</summary>

@@ -86,7 +86,7 @@ public sealed class HostJob : IDisposable
     public void Dispose() => _upstream.Dispose();
 
     // Several connections, so that a load balancer uses every backend.
-    private static void AssertEchoes(string netns, string target)
+    public static void AssertEchoes(string netns, string target)
     {
         var result = Commands.AsRootIn(netns, "sh", "-c",
             $"for i in 1 2 3 4; do {Zeros} | timeout 10 socat -t 10 - {target}; done | wc -c");

@@ -98,6 +98,24 @@ public sealed class MtuTests
             cluster.Nodes[0].TryCli("network", "create", "--subnet6", "fd00:10::/64", "app").Error);
     }
 
+    [Theory]
+    [InlineData(4, "0")]
+    [InlineData(6, "0")]
+    [InlineData(4, "1450")]
+    public void TCP_works_when_a_node_becomes_too_narrow_and_nothing_fragments(int underlayFamily, string mtu)
+    {
+        using var cluster = Cluster.Start(2, underlayFamily);
+        using var job = new HostJob(cluster, "--mtu", mtu);
+        foreach (var node in cluster.Nodes)
+            Sh(node.Netns, "ethtool -K eth0 tx off");
+
+        Sh(cluster.Nodes[1].Netns, "ip link set eth0 mtu 1280");
+
+        Wait.Until("both nodes know", () => cluster.Nodes.All(node => Sh(node.NetworkNamespace("app"), "nft list tables").Contains("mss")));
+        foreach (var (client, target) in new[] { (0, "TCP4:web2"), (0, "TCP6:web2"), (1, "TCP4:web"), (1, "TCP6:web") })
+            AssertEchoes(job.Backends[client].Netns, $"{target}:81");
+    }
+
     private static Cluster Narrow(int underlayFamily)
     {
         var cluster = Cluster.Lay(2, underlayFamily);

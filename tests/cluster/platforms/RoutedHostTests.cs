@@ -52,11 +52,14 @@ public sealed class RoutedHostTests
         manager.Cli("network", "create", "--subnet", "10.77.1.0/24", "--allow-overlap", "part");
         Assert.All(["10.78.0.0/24", "192.0.2.128/25", "100.70.0.0/24"], subnet => Assert.Contains("overlaps the existing route",
             manager.TryCli("network", "create", "--subnet", subnet, "--allow-overlap", "taken").Error));
+        Sh(cluster.Nodes[1].Netns, "ip route add 10.10.0.0/24 dev vpn0 table 52");
+        Wait.Until("doctor names a later route", () => cluster.Nodes[1].TryCli("doctor").Output.Contains("route 10.10.0.0/24 on vpn0"));
     }
 
     [Theory]
     [InlineData("priority 5270 table 52", "default")]
     [InlineData("priority 5270 table 52", "10.10.0.0/16")]
+    [InlineData("priority 2500 to 10.0.0.0/8 table 52", "default")]
     [InlineData("not fwmark 51820 table 52", "default")]
     public void A_VPN_that_takes_all_traffic_does_not_take_that_of_containers(string rule, string route)
     {

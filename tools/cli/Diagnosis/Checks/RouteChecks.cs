@@ -46,7 +46,8 @@ internal static class RouteChecks
             from network in local.UnionBy(input.Node.Snapshot.Networks.Where(network => network.Encrypted), network => network.Id)
             from subnet in new[] { network.Subnet4, network.Subnet6 }.OfType<IPNetwork>()
             from route in input.Host.Routes
-            where route is { Table: MainTable, Type: RouteType.Unicast, Destination.PrefixLength: > 0 } && !ours.Contains(route.Interface)
+            where route is { Type: RouteType.Unicast, Destination.PrefixLength: > 0 } && !ours.Contains(route.Interface)
+                && (route.Table == MainTable || input.Node.Self?.HostRoutes.Contains(route.Destination) == true)
                 && (route.Destination.Contains(subnet.BaseAddress) || subnet.Contains(route.Destination.BaseAddress))
             let found = Judge(input, network, subnet, route)
             where found is not null
