@@ -92,7 +92,7 @@ public sealed partial class VrrpRunner
             _interfaces[member].Add(seen.Missing, AddressLifetime is null ? null : TimeSpan.FromSeconds(1));
             var text = $"{string.Join(", ", seen.Missing)} was removed " +
                 $"from {_config[member].AddressInterface ?? _config[member].Interface} by another program, and restored; "
-                + "configure the network manager to keep the address (systemd-networkd: KeepConfiguration=static)";
+                + "configure the network manager to keep the address (systemd-networkd: KeepConfiguration=yes)";
             _observer?.Invoke(member, new VrrpOutput.Alarm(VrrpAlarm.AddressesRemoved, router.LocalAddress, text));
             Step(member, new VrrpInput.Healed("the floating VIP's addresses were restored"));
         }

@@ -76,7 +76,7 @@ public sealed class Amd64VmTests
         // Otherwise networkd 252 deletes and adds the host's own static address, which interrupts the underlay itself.
         cluster.Vm.Run("""
             mkdir -p /run/systemd/network/10-eth0.network.d
-            printf '[Network]\nKeepConfiguration=static\n' >/run/systemd/network/10-eth0.network.d/keep.conf
+            printf '[Network]\nKeepConfiguration=yes\n' >/run/systemd/network/10-eth0.network.d/keep.conf
             """);
         cluster.Vm.Run($$"""
             replies() { grep -c 'bytes from' /run/ping-$1 || true; }
