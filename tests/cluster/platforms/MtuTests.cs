@@ -99,13 +99,13 @@ public sealed class MtuTests
     }
 
     [Theory]
-    [InlineData(4, "0")]
-    [InlineData(6, "0")]
-    [InlineData(4, "1450")]
-    public void TCP_works_when_a_node_becomes_too_narrow_and_nothing_fragments(int underlayFamily, string mtu)
+    [InlineData(4)]
+    [InlineData(6)]
+    [InlineData(4, "--mtu=1450")]
+    public void TCP_works_when_a_node_becomes_too_narrow_and_nothing_fragments(int underlayFamily, params string[] options)
     {
         using var cluster = Cluster.Start(2, underlayFamily);
-        using var job = new HostJob(cluster, "--mtu", mtu);
+        using var job = new HostJob(cluster, options);
         foreach (var node in cluster.Nodes)
             Sh(node.Netns, "ethtool -K eth0 tx off");
 
