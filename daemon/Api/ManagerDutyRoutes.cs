@@ -47,7 +47,7 @@ internal static class ManagerDutyRoutes
                 new("follow", "true: keep streaming new events", IsFlag: true)]),
         new(Post, "/v1/nodes/{ref}/promote", Access.Manage, "Promote a worker to manager", call => SetRoleAsync(call, NodeRole.Manager),
             null, OverlayNetJson.Default.Node),
-        new(Post, "/v1/nodes/{ref}/promote/check", Access.Manage, "Check that a worker can be promoted, and change nothing", async call =>
+        new(Get, "/v1/nodes/{ref}/promotion", Access.Manage, "Check that a worker can be promoted, and change nothing", async call =>
         {
             var node = Resolve.Node(call.Current, call.Route("ref"));
             await call.Part.CheckPromotionAsync(node, call.Aborted);

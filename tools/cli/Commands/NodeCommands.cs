@@ -138,7 +138,7 @@ internal static class NodeCommands
     {
         try
         {
-            return await api.PostAsync($"/v1/nodes/{Text.Escape(reference)}/promote/check", cancellation);
+            return await api.GetAsync($"/v1/nodes/{Text.Escape(reference)}/promotion", cancellation);
         }
         catch (CommandFailure failure) when (failure.IsUnknownRoute)
         {
