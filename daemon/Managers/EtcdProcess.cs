@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Net;
+using System.Text;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
@@ -109,7 +110,8 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
             await RunningProcess.StopAsync(pid, StopGrace);
         if (adopted != 0)
         {
-            Remember(adopted);
+            if (Running != adopted)
+                Remember(adopted);
             return;
         }
         var anySource = EtcdProgram.AnyPeerSourceFlag(await EtcdProgram.RequireAsync());
@@ -183,8 +185,8 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
         "--logger", "zap", "--log-outputs", "stderr", "--log-level", "warn",
     ];
 
-    private void Remember(int pid) => FileOps.Write(Path.Combine(currentPlace().State, PidFile),
-        $"{pid.ToString(CultureInfo.InvariantCulture)} {RunningProcess.StartTime(pid)}\n", FileOps.Private);
+    private void Remember(int pid) => WholeFile.Replace(Path.Combine(currentPlace().State, PidFile),
+        Encoding.ASCII.GetBytes($"{pid.ToString(CultureInfo.InvariantCulture)} {RunningProcess.StartTime(pid)}\n"));
 
     /// <summary>Every etcd on data of this manager's, by its command line: a daemon may be killed between a start and its record.</summary>
     private IEnumerable<(int Pid, string Data)> All()

@@ -92,6 +92,7 @@ public sealed class ManagerTests(ITestOutputHelper output)
         var (status, error, _) = await api.CreateNetworkAsync("refused", "10.99.0.0/24");
         Assert.Equal(HttpStatusCode.ServiceUnavailable, status);
         Assert.Equal("no-store", (string)error!["code"]!);
+        var pidWritten = File.GetLastWriteTimeUtc($"{nodes[0].State}/etcd.pid");
         var refused = nodes[0].TryCli("network", "create", "--subnet", "10.99.0.0/24", "refused");
         Assert.Equal(1, refused.Code);
         Assert.Contains("remedy:", refused.Error, StringComparison.Ordinal);
@@ -108,6 +109,8 @@ public sealed class ManagerTests(ITestOutputHelper output)
         // On the survivor itself everything went on; its own daemon is taken down next, for longer than a resolver waits.
         var survivor = steady[0].Finish();
         Assert.True(survivor.Failed == 0, string.Join('\n', survivor.Errors));
+
+        Assert.Equal(pidWritten, File.GetLastWriteTimeUtc($"{nodes[0].State}/etcd.pid"));
 
         // No manager at all, and a worker's daemon starts anew: it serves what it has on disk.
         ManagersCluster.KillManager(nodes[0]);
