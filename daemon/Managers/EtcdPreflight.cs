@@ -51,7 +51,7 @@ internal sealed class EtcdPreflight(DaemonOptions options, TimeProvider time)
 
     private EtcdProblem? PortProblem(IPAddress address)
     {
-        var own = new IPNetwork(address, address.GetAddressBytes().Length * 8);
+        var own = NetworkPrefix.Only(address);
         foreach (var port in new[] { options.EtcdClientPort, options.EtcdPeerPort })
         {
             if (HostSockets.HolderOnThisHost(new PortRange(VipPort.Tcp, own, (ushort)port, 1), []) is { } holder)

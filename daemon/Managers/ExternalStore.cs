@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Security;
-using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Daemon.Configuration;
@@ -71,17 +70,15 @@ internal static class ExternalStore
 
     private static async ValueTask<Stream> ConnectAsync(DnsEndPoint member, SslClientAuthenticationOptions tls, CancellationToken cancel)
     {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        var stream = new SslStream(await SocketStreams.ConnectAsync(member, cancel));
         try
         {
-            await socket.ConnectAsync(member, cancel);
-            var stream = new SslStream(new NetworkStream(socket, ownsSocket: true));
             await stream.AuthenticateAsClientAsync(tls, cancel);
             return stream;
         }
         catch
         {
-            socket.Dispose();
+            await stream.DisposeAsync();
             throw;
         }
     }

@@ -1,10 +1,10 @@
 using System.Net;
 using System.Net.Security;
-using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Security;
 
@@ -101,20 +101,10 @@ public static class ClusterTls
     }
 
     /// <summary>A node reaches its own API and etcd directly, because its NAT may not support hairpinning.</summary>
-    private static async ValueTask<Stream> ConnectAsync(DnsEndPoint target, Membership self, CancellationToken cancel)
+    private static ValueTask<Stream> ConnectAsync(DnsEndPoint target, Membership self, CancellationToken cancel)
     {
         var isSelf = IPAddress.TryParse(target.Host, out var address) && address.Equals(self.Address);
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(isSelf ? new IPEndPoint(self.HostAddress, target.Port) : target, cancel);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
+        return SocketStreams.ConnectAsync(isSelf ? new IPEndPoint(self.HostAddress, target.Port) : target, cancel);
     }
 
     private static SocketsHttpHandler Handler(Func<X509Certificate2, bool> accept) => new()

@@ -35,8 +35,8 @@ public sealed record JoinDetails
 /// <summary>The joining node's side of a join.</summary>
 public static class JoinClient
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15), EtcdChecksTimeout = TimeSpan.FromSeconds(50),
-        HandshakePatience = TimeSpan.FromSeconds(5), Pause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(15), EtcdChecksTimeout = TimeSpan.FromSeconds(50),
+        HandshakeTimeout = TimeSpan.FromSeconds(5), Pause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
     /// Fetches the CA's certificate, compares it with the token's fingerprint, and only then sends the token, over TLS that
@@ -50,7 +50,7 @@ public static class JoinClient
         var (parsed, manager) = (ParseToken(token), ParseHost(host));
         Names.Label("nodeName", details.NodeName);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        timeout.CancelAfter(Patience);
+        timeout.CancelAfter(RequestTimeout);
         try
         {
             using var authority = await ShakeAsync(
@@ -137,7 +137,7 @@ public static class JoinClient
     /// <summary>A busy manager may take its time for a handshake, and there is no other to turn to.</summary>
     private static SocketsHttpHandler Patient(SocketsHttpHandler handler)
     {
-        handler.ConnectTimeout = Patience;
+        handler.ConnectTimeout = RequestTimeout;
         return handler;
     }
 
@@ -156,7 +156,7 @@ public static class JoinClient
             }
             catch (HttpRequestException e)
                 when (e is { HttpRequestError: HttpRequestError.SecureConnectionError, InnerException: IOException }
-                    && Stopwatch.GetElapsedTime(begun) < HandshakePatience)
+                    && Stopwatch.GetElapsedTime(begun) < HandshakeTimeout)
             {
                 await Task.Delay(Pause, cancel);
             }
