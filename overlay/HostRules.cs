@@ -34,6 +34,9 @@ internal sealed class HostRules
             || reached.Exists(subnet => route.PrefixLength < subnet.PrefixLength && route.Contains(subnet.BaseAddress));
     }
 
+    /// <summary>All rules of the host, as they were before any change.</summary>
+    internal List<RoutingRule> Present => _rules;
+
     /// <summary>The last priority before any VPN's rules. wg-quick has a second rule in front, for the main table's routes.</summary>
     internal uint PriorityOf(AddressFamily family) => _vpns.Find(rule => rule.Family == family) is { } vpn
         ? _rules.Where(rule => rule.Family == family && rule is { SuppressPrefixLength: 0, Mark: null, Priority: > 0 }).Append(vpn)

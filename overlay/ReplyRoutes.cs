@@ -25,7 +25,7 @@ internal sealed class ReplyRoutes
     internal ReplyRoutes(NetlinkSocket socket, bool isWanted, HostRules hostRules)
     {
         _hostRules = hostRules;
-        var rules = new RouteRules(socket).Dump();
+        var rules = hostRules.Present;
         var sourceRules = Uplinks.SourceRules(rules);
         var routes = new RouteRoutes(socket).Defaults(sourceRules.Select(rule => rule.Table).ToHashSet());
         _routes = routes.FindAll(route => IsOurs(route.Table));

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json.Serialization;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Contracts;
 
@@ -184,6 +185,9 @@ public sealed record Node
 
     /// <summary>Whether one of <see cref="HostRoutes"/> is a LAN, which no network may overlap however wide it is.</summary>
     public bool IsLan(IPNetwork route) => Lans?.Contains(route) ?? route.Contains(HostAddress);
+
+    /// <summary>The <see cref="HostRoutes"/> that a network should not overlap: all but summary routes.</summary>
+    public IEnumerable<IPNetwork> SpecificRoutes() => HostRoutes.Where(route => !NetworkPrefix.IsSummary(route) || IsLan(route));
 
     /// <summary>Whether this record has a demotion that another record of the same node lacks.</summary>
     public bool WasDemotedSince(Node other) =>

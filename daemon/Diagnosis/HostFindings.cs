@@ -1,6 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Machine;
+using OverlayNet.Kernel;
 using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Diagnosis;

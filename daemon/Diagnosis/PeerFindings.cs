@@ -2,6 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Diagnosis;

@@ -37,8 +37,7 @@ public static class LocalNetworks
         // Without a container here, nobody has asked for a subnet that would hide one of the host's own.
         return !network.Internal && (snapshot.NodeEndpoint(nodeId, network.Id) is not null
             || (node is not null && HostAccess.Covers(node, network)
-                && !node.HostRoutes.Any(route => Overlaps(network, route)
-                    && (!NetworkPrefix.IsSummary(route) || node.Lans?.Contains(route) == true))))
+                && !node.SpecificRoutes().Any(route => Overlaps(network, route))))
             && rivals.All(other => other.Superseded && !network.Superseded && (node is null || !HostAccess.Lists(node, other)));
     }
 

@@ -52,6 +52,7 @@ public static class OverlayPlanner
         var basis = new PlanBasis(snapshot, suppressed);
         var ingress = new Lazy<IReadOnlyDictionary<string, IngressNode>>(() => IngressNodes.Of(snapshot));
         var containers = basis.ContainersOn(node.NodeId);
+        var vteps = new Vteps(snapshot.ClusterId, snapshot.Nodes.Values);
         var planned = last?.Plan.Networks.ToDictionary(network => network.Netns);
         // Null: more than endpoints may have changed.
         var changes = last is null ? null : snapshot.EndpointChangesSince(last.Value.Basis.Snapshot);
@@ -61,7 +62,7 @@ public static class OverlayPlanner
             planned?.GetValueOrDefault(ObjectNames.Netns(node.NodeId, network)) is var old && old is not null
                 && basis.IsSame(last!.Value.Basis, network)
                 ? old
-                : PlanNetwork(snapshot, node, network, containers[network.Id], ingress, sameRemotes ? old : null,
+                : PlanNetwork(snapshot, node, network, containers[network.Id], vteps, ingress, sameRemotes ? old : null,
                     changes is null ? null : old));
         // Only endpoints have changed, which matters to the ranges only if one of them is a name server.
         var sameRanges = changes?.SelectMany(change => change.Versions)
@@ -152,7 +153,7 @@ public static class OverlayPlanner
     /// <param name="sameElsewhere">A plan of the network since which no endpoint of another node has come, gone or moved.</param>
     /// <param name="sameServices">A plan of the network since which no service has changed.</param>
     private static OverlayNetwork PlanNetwork(
-        Snapshot snapshot, NodeFacts node, Network network, IEnumerable<Endpoint> containers,
+        Snapshot snapshot, NodeFacts node, Network network, IEnumerable<Endpoint> containers, Vteps all,
         Lazy<IReadOnlyDictionary<string, IngressNode>> ingressNodes, OverlayNetwork? sameElsewhere, OverlayNetwork? sameServices)
     {
         // Null where it only leads connections into the network.
@@ -167,7 +168,7 @@ public static class OverlayPlanner
             : snapshot.ServicesOf(network).Where(service => LocalNetworks.IsPublished(snapshot, service)).Select(service => service.Id)
                 .ToHashSet();
         var endpoints = snapshot.EndpointsOf(network).OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal);
-        var (all, vteps) = (new Vteps(snapshot.ClusterId, snapshot.Nodes.Values), new Dictionary<string, IPAddress>());
+        var vteps = new Dictionary<string, IPAddress>();
         var mtu = NetworkMtu.Of(snapshot, network, node.UnderlayAddress, node.UnderlayMtu);
         return new OverlayNetwork
         {

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Planners;

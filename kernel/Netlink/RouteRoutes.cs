@@ -68,7 +68,8 @@ public sealed class RouteRoutes(NetlinkSocket socket)
     private const byte ScopeUniverse = 0, ScopeLink = 253, ScopeHost = 254;
 
     // Asked for a family that it lacks, the kernel lists the routes of all others.
-    private static readonly int[] Families = Socket.OSSupportsIPv6 ? [Libc.AF_INET, Libc.AF_INET6] : [Libc.AF_INET];
+    private static readonly int[] Families =
+        [.. RouteRules.Families.Select(family => family == AddressFamily.InterNetworkV6 ? Libc.AF_INET6 : Libc.AF_INET)];
 
     /// <summary>All routes of all tables; the exceptions the kernel learnt (path MTU) are left out.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>

@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Registry;

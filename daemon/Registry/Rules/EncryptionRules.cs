@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Registry;

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Runtime.CompilerServices;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Registry;

@@ -116,6 +116,19 @@ public sealed class MtuTests
             AssertEchoes(job.Backends[client].Netns, $"{target}:81");
     }
 
+    [Fact]
+    public void Doctor_probes_a_network_of_1280_with_full_packets()
+    {
+        using var cluster = Cluster.Start(2);
+        cluster.Nodes[0].Cli("network", "create", "--mtu", "1280", "app");
+        var containers = cluster.Nodes.Select(node => cluster.Attach($"c{node.Index}", node, "app")).ToList();
+        containers[0].Exec("ping", "-c", "1", "-W", "5", containers[1].Address!).Succeeded();
+
+        Sh(cluster.Nodes[1].Netns, "iptables -I INPUT -p udp -m length --length 1320:1500 -j DROP");
+
+        Assert.Contains("packets of 1280 bytes do not reach", cluster.Nodes[0].TryCli("doctor", "--only", "paths").Output);
+    }
+
     private static Cluster Narrow(int underlayFamily)
     {
         var cluster = Cluster.Lay(2, underlayFamily);

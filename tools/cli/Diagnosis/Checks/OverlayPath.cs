@@ -9,8 +9,6 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// <summary>From this node's own address in a network to another node's, with one IP version.</summary>
 internal sealed record OverlayPath(NetworkView View, Endpoint Self, Endpoint Other, Node Peer, IPAddress From, IPAddress To)
 {
-    private const int MinIPv6Mtu = 1280, MaxOverhead = 150;
-
     public string Name => $"{View.Network.Name} to {Peer.Name}";
 
     /// <summary>The same for all paths whose packets look alike on the underlay.</summary>
@@ -20,9 +18,13 @@ internal sealed record OverlayPath(NetworkView View, Endpoint Self, Endpoint Oth
     public int Port => View.PortOf(Peer);
 
     /// <summary>The largest packet that must arrive. On a link that is kept at IPv6's minimum, IPv4 may have a smaller path MTU.</summary>
-    public int Mtu => (View.Reading!.Link(ObjectNames.Tunnel)?.Mtu ?? 0) is var mtu && mtu == MinIPv6Mtu && Prefixes.Bits(To) == 32
-        ? mtu - MaxOverhead
-        : mtu;
+    public int MtuFrom(Node? self)
+    {
+        var mtu = View.Reading!.Link(ObjectNames.Tunnel)?.Mtu ?? 0;
+        return mtu != OverlayMtu.MinIPv6 || Prefixes.Bits(To) != 32 ? mtu
+            : new[] { self, Peer }.Where(node => node?.UnderlayMtu > 0)
+                .Select(node => OverlayMtu.Of(node!.Address, node.UnderlayMtu, View.Network.Encrypted)).Append(mtu).Min();
+    }
 
     public ProbePacket Echo => new(ProbeProtocol.Icmp, From, To);
 

@@ -59,7 +59,8 @@ internal sealed class PathChecks(CheckupInput input)
         // Measured twice: a path that comes up or goes away during the test is not lossy.
         var found = IsPartial(lost) && Measure() is var again && IsPartial(again) ? Lossy(path, lost + again)
             : !connects && (!measuresLoss || lost == LossProbe.Count) ? (pings ? NoTcp(path) : Down(path))
-            : pings && path.Mtu > 0 && !Attempt.Echo(netns, path.From, path.To, path.Mtu) ? TooLarge(path)
+            : pings && path.MtuFrom(input.Node.Self) is > 0 and var size && !Attempt.Echo(netns, path.From, path.To, size)
+                ? TooLarge(path, size)
             : null;
         return found is not null && input.Remains(path.View, path.Other) ? found : null;
 
@@ -111,14 +112,14 @@ internal sealed class PathChecks(CheckupInput input)
             .WarningIf(lost < sent / 10);
     }
 
-    private Diagnosed? TooLarge(OverlayPath path)
+    private Diagnosed? TooLarge(OverlayPath path, int size)
     {
         var verdict = input.Probes.Follow("vxlan.mtu", path.Echo, path.Route,
-            (netns, probe) => ProbeSender.Send(netns, probe, echoBytes: path.Mtu));
+            (netns, probe) => ProbeSender.Send(netns, probe, echoBytes: size));
         return verdict.IsAnswered ? null : Diagnosed.Error("vxlan.mtu", path.Name,
-            $"packets of {Text.Number(path.Mtu)} bytes do not reach node {path.Peer.Name}, but small packets do", verdict.Evidence,
+            $"packets of {Text.Number(size)} bytes do not reach node {path.Peer.Name}, but small packets do", verdict.Evidence,
             verdict.Cause is { IsRule: true } ? verdict.RemedyOn(Self)!
-                : path.Peer.UnderlayMtu is > 0 and var mtu && mtu < path.Mtu
+                : path.Peer.UnderlayMtu is > 0 and var mtu && mtu < size
                     ? $"raise the underlay MTU of {path.Peer.Name}, which is {Text.Number(mtu)}, " +
                         "or re-create the network with a smaller --mtu"
                 : "re-create the network with a smaller --mtu, or raise the MTU of the switches and routers between the nodes");

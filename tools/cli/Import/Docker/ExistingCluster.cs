@@ -35,12 +35,11 @@ internal sealed class ExistingCluster(RegistrySnapshot? snapshot)
         }
         foreach (var node in snapshot?.Nodes ?? [])
         {
-            yield return (new IPNetwork(node.Address, node.Address.GetAddressBytes().Length * 8), $"the address of node '{node.Name}'");
-            foreach (var route in node.HostRoutes.Where(route => !NetworkPrefix.IsSummary(route) || node.Lans?.Contains(route) == true))
+            yield return (NetworkPrefix.Only(node.Address), $"the address of node '{node.Name}'");
+            foreach (var route in node.SpecificRoutes())
                 yield return (route, $"the route {route} on node '{node.Name}'");
             foreach (var server in node.NameServers)
-                yield return (new IPNetwork(server, server.GetAddressBytes().Length * 8),
-                    $"the name server {server} of node '{node.Name}'");
+                yield return (NetworkPrefix.Only(server), $"the name server {server} of node '{node.Name}'");
         }
     }
 }

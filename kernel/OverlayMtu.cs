@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace OverlayNet.Overlay;
+namespace OverlayNet.Kernel;
 
 /// <summary>What encapsulation leaves of the underlay's MTU.</summary>
 public static class OverlayMtu
@@ -32,7 +32,7 @@ public static class OverlayMtu
     public static int InPaddedTunnel(int tunnelMtu) => InTunnel(tunnelMtu / 16 * 16);
 
     /// <summary>The size of the packet in the tunnel that carries this payload.</summary>
-    internal static int TunnelFor(int networkMtu) => networkMtu + Overhead6;
+    public static int TunnelFor(int networkMtu) => networkMtu + Overhead6;
 
     /// <summary>Bytes of a packet that fits the tunnel.</summary>
     public static int OfTunnel(IPAddress underlayAddress, int underlayMtu) =>
