@@ -29,9 +29,9 @@ internal static class ApplyRoutes
         var switched = report.Changes
             .Where(change => change is { Done: true, Before.Network.Encrypted: not true, After.Network.Encrypted: true })
             .Select(change => change.Name).ToHashSet();
+        var encrypted = request.Objects.Where(wanted => wanted.Network?.Encrypted == true).Select(one => one.Network!.Name).ToHashSet();
         var networks = call.Current.Networks.Values.Where(network => switched.Contains(network.Name)
-            || (!request.DryRun && call.Registry.Heartbeats.IsUnconfirmed(network)
-                && request.Objects.Exists(wanted => wanted.Network is { Encrypted: true } named && named.Name == network.Name)));
+            || (!request.DryRun && call.Registry.Heartbeats.IsUnconfirmed(network) && encrypted.Contains(network.Name)));
         var errors = await Task.WhenAll(networks.Select(network => EncryptionSwitch.ConfirmAsync(call, network)));
         report = report with { Stopped = report.Stopped ?? errors.FirstOrDefault(error => error is not null) };
         await call.AnswerAsync(report, Default.ApplyReport);

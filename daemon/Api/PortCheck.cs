@@ -16,12 +16,11 @@ internal static class PortCheck
     /// <exception cref="RegistryException">409: a port is held.</exception>
     public static void RefuseHeld(ApiCall call, IReadOnlyList<ServicePort> ports, IReadOnlyList<ServicePort> before)
     {
+        var own = before.Select(port => (port.Protocol, port.Published, port.Count, port.On)).ToHashSet();
         foreach (var port in ports)
         {
             // In mode host only nodes with a task answer, and this may not be one.
-            if (port.Published == 0 || port.Mode == PublishMode.Host
-                || before.Any(own =>
-                    (own.Protocol, own.Published, own.Count, own.On) == (port.Protocol, port.Published, port.Count, port.On)))
+            if (port.Published == 0 || port.Mode == PublishMode.Host || own.Contains((port.Protocol, port.Published, port.Count, port.On)))
                 continue;
             var protocol = port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp;
             if (call.Manager.PortHolder?.Invoke(new PortRange(protocol, port.On, (ushort)port.Published, port.Count)) is { } holder)

@@ -12,11 +12,11 @@ internal static class RestoreChanges
     [
         .. Of(Kinds.Network, "network", present, backup,
             network => !present.EndpointsOf(network).Any() ? "is removed"
-                : backup.Networks.Values.All(other => other.Name != network.Name) ? "is kept for its running containers"
+                : !backup.Named(Kinds.Network, network.Name).Any() ? "is kept for its running containers"
                 : "is kept for its running containers; the backup has another network of that name, with its own services, " +
                     "published ports and floating VIPs, and the older of the two gets a suffix"),
         .. Of(Kinds.Service, "service", present, backup, service =>
-            backup.Services.Values.Any(older => (older.NetworkId, older.Name) == (service.NetworkId, service.Name))
+            backup.Named(Kinds.Service, service.Name, service.NetworkId).Any()
             ? "its containers join the backup's service of that name, with the backup's ports and settings"
             : present.EndpointsOf(service).Any()
             ? "is kept for its running containers, but without published ports, external backends, exports or an exec check"

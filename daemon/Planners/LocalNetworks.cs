@@ -72,9 +72,8 @@ public static class LocalNetworks
         && (!network.Encrypted || NodeTunnel.Of(node) is not null)
         && (snapshot.ServicesOf(network).Any() || snapshot.EndpointsOf(network).Any()) && HasHostAccess(snapshot, nodeId, network);
 
-    private static IEnumerable<Network> Overlapping(Snapshot snapshot, Network network) => snapshot.Networks.Values.Where(other =>
-        other.Id != network.Id
-        && ((other.Subnet4 is { } four && Overlaps(network, four)) || (other.Subnet6 is { } six && Overlaps(network, six))));
+    private static IEnumerable<Network> Overlapping(Snapshot snapshot, Network network) =>
+        SubnetAllocation.Subnets(network).SelectMany(snapshot.NetworksOverlapping).Where(other => other.Id != network.Id);
 
     private static bool Overlaps(Network network, IPNetwork prefix) =>
         (network.Subnet4 is { } four && Prefixes.Overlap(four, prefix)) || (network.Subnet6 is { } six && Prefixes.Overlap(six, prefix));
@@ -84,5 +83,5 @@ public static class LocalNetworks
         || (service.EndpointMode == EndpointMode.Vip && IsBehindFloatingVip(snapshot, service));
 
     private static bool IsBehindFloatingVip(Snapshot snapshot, Service service) =>
-        !snapshot.Vips.IsEmpty && snapshot.Vips.Values.Any(vip => vip.ServiceIds().Contains(service.Id));
+        !snapshot.Vips.IsEmpty && snapshot.VipsForwardingTo(service.Id).Any();
 }

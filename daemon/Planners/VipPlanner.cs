@@ -88,10 +88,13 @@ public static class VipPlanner
     }
 
     /// <summary>Removed services keep their VIPs for the moment, unless a successor has them. No name points at a published port.</summary>
-    private static IEnumerable<VipService> Lingering(VipNetwork old, VipNetwork next) =>
-        old.Services.ExceptBy(next.Services.Select(service => service.Id), service => service.Id)
-            .Where(service => !next.Services.Any(other => other.Addresses.Any(service.Addresses.Contains)))
+    private static IEnumerable<VipService> Lingering(VipNetwork old, VipNetwork next)
+    {
+        var taken = next.Services.SelectMany(service => service.Addresses).ToHashSet();
+        return old.Services.ExceptBy(next.Services.Select(service => service.Id), service => service.Id)
+            .Where(service => !service.Addresses.Any(taken.Contains))
             .Select(service => service with { Ports = [.. service.Ports.Select(port => port with { Published = 0 })], Fronts = [] });
+    }
 
     /// <summary>Whether <paramref name="next"/> sends traffic anywhere that <paramref name="previous"/> does not: then paths must be there
     /// first.</summary>

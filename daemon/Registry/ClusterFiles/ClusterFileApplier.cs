@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.Json;
 using OverlayNet.Contracts;
 
@@ -64,11 +65,12 @@ internal static class ClusterFileApplier
     {
         var (plan, unchanged) = (new List<Planned>(), 0);
         var changed = new List<(ObjectStep Step, ErrorBody Error)>();
-        var (start, waits) = (trial.Current, new Dictionary<ObjectStep, int>());
+        var (start, waits, queue) = (trial.Current, new Dictionary<ObjectStep, int>(), new StepQueue(steps));
         while (true)
         {
-            var refused = new List<(ObjectStep Step, ErrorBody Error)>();
-            foreach (var step in steps)
+            var isStuck = true;
+            queue.StartRound();
+            while (queue.Next() is { } step)
             {
                 var before = step.Find(trial.Current);
                 try
@@ -77,9 +79,12 @@ internal static class ClusterFileApplier
                 }
                 catch (RegistryException e)
                 {
-                    refused.Add((step, WithTwoStepRemedy(e.Error, start)));
+                    queue.Defer(step, WithTwoStepRemedy(e.Error, start), e.Holder);
                     continue;
                 }
+                isStuck = false;
+                if (before is not null)
+                    queue.Wake(before.Key);
                 var after = step.Find(trial.Current);
                 if (IsSame(before?.Object, after?.Object) && before?.Set == after?.Set)
                     unchanged++;
@@ -88,16 +93,19 @@ internal static class ClusterFileApplier
                 else
                     plan.Add(new Planned(step, ChangeOf(step, before, after) with { WaitSeconds = waits.GetValueOrDefault(step) }));
             }
-            var isStuck = refused.Count == steps.Count;
-            if (isStuck && await TrySwapAsync(trial, refused, reviewed?.Revision, by, cancel) is { Count: > 0 } swapped)
+            if (!isStuck)
+                continue;
+            var refused = queue.Refused;
+            if (await TrySwapAsync(trial, refused, reviewed?.Revision, by, cancel) is { Count: > 0 } swapped)
             {
                 plan.AddRange(swapped);
-                steps = [.. steps.Where(step => !swapped.Exists(planned => planned.Step.Object == step.Object))];
-                continue;
+                var done = swapped.Select(planned => planned.Step.Object).ToHashSet();
+                queue = new([.. refused.Select(refusal => refusal.Step).Where(step => !done.Contains(step.Object))]);
             }
-            if (refused.Count == 0 || (isStuck && !await SkipQuarantinesAsync(trial, refused, waits, cancel)))
+            else if (!await SkipQuarantinesAsync(trial, refused, waits, cancel))
+            {
                 return (plan, unchanged, Problems([.. changed, .. refused]));
-            steps = [.. refused.Select(refusal => refusal.Step)];
+            }
         }
     }
 
@@ -118,7 +126,7 @@ internal static class ClusterFileApplier
 
     /// <summary>Trying again does not help against a quarantine that the request itself would begin.</summary>
     private static ErrorBody WithTwoStepRemedy(ErrorBody error, Snapshot start) => error.Code == VipQuarantine.ErrorCode
-        && start.Vips.Values.FirstOrDefault(vip => VipAddressClaims.AddressesOf(vip).Exists(one => $"{one}" == error.Value)) is { } owner
+        && start.VipsAt(IPAddress.Parse(error.Value!)).FirstOrDefault() is { } owner
             ? error with
             {
                 Message = $"addresses '{error.Value}': the holder of floating VIP '{owner.Name}' may keep this address for minutes " +
@@ -134,7 +142,7 @@ internal static class ClusterFileApplier
         ClusterRegistry trial, List<(ObjectStep Step, ErrorBody Error)> refused, long? asOf, string by, CancellationToken cancel)
     {
         var before = trial.Current;
-        var steps = refused.Where(one => one.Error.Code == ServiceRegistry.PortTaken && one.Step.Update?.Invoke(before) is not null)
+        var steps = refused.Where(one => one.Error.Code == PublishingChecks.PortTaken && one.Step.Update?.Invoke(before) is not null)
             .Select(one => one.Step).ToList();
         var updates = steps.ConvertAll(step => step.Update!(before)!.Value);
         try
@@ -168,14 +176,17 @@ internal static class ClusterFileApplier
     };
 
     /// <summary>Without those that only follow from another: a service on a network that is refused itself.</summary>
-    private static List<ApplyProblem> Problems(List<(ObjectStep Step, ErrorBody Error)> refused) =>
-    [
-        .. refused.Where(
-            refusal => refusal.Error.Code != ErrorCodes.NotFound || !refused.Any(
-                cause => cause.Step != refusal.Step && cause.Step.Kind == refusal.Error.Field && cause.Step.Name == refusal.Error.Value))
-            .OrderBy(refusal => refusal.Step.Object ?? int.MaxValue)
-            .Select(refusal => new ApplyProblem { Object = refusal.Step.Object, Error = refusal.Error }),
-    ];
+    private static List<ApplyProblem> Problems(List<(ObjectStep Step, ErrorBody Error)> refused)
+    {
+        var causes = refused.ToLookup(refusal => ((string?)refusal.Step.Kind, (string?)refusal.Step.Name), refusal => refusal.Step);
+        return
+        [
+            .. refused.Where(refusal => refusal.Error.Code != ErrorCodes.NotFound
+                    || causes[(refusal.Error.Field, refusal.Error.Value)].All(cause => cause == refusal.Step))
+                .OrderBy(refusal => refusal.Step.Object ?? int.MaxValue)
+                .Select(refusal => new ApplyProblem { Object = refusal.Step.Object, Error = refusal.Error }),
+        ];
+    }
 
     private static async Task<ApplyReport> MakeAsync(ClusterRegistry registry, List<Planned> plan, ApplyReport report,
         CancellationToken cancel)

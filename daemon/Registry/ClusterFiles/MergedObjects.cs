@@ -15,15 +15,21 @@ internal sealed class MergedObjects
 
     // An object keeps its position, by which errors refer to it. One that was merged into another leaves an empty entry.
     private readonly List<WantedObject> _objects;
-    private readonly List<Pool> _pools;
+    private readonly List<Pool> _pools = [];
+    private readonly Dictionary<(string Network, string Name, string Tags), Pool> _byTags = [];
+    private readonly Dictionary<(string Network, string NameOrAlias), Pool> _byName = [];
+    private readonly HashSet<string?> _networks;
 
     private MergedObjects(Snapshot snapshot, ApplyRequest request, HashSet<int> merged)
     {
         _snapshot = snapshot;
         _objects = [.. request.Objects.Select((item, i) => merged.Contains(i) ? new WantedObject() : item)];
-        _pools = [.. _objects.Index().Where(one => one.Item.Service is not null).Select(one => new Pool(one.Item.Service!, one.Index))
+        _networks = [.. _objects.Select(item => item.Network?.Name)];
+        var pools = _objects.Index().Where(one => one.Item.Service is not null).Select(one => new Pool(one.Item.Service!, one.Index))
             .UnionBy(WantedObjects.All(snapshot).Where(item => item.Service is not null).Select(item => new Pool(item.Service!, null)),
-                pool => (pool.Service.Network, pool.Service.Name))];
+                pool => (pool.Service.Network, pool.Service.Name));
+        foreach (var pool in pools)
+            AddPool(pool);
     }
 
     /// <param name="problems">Gets the objects that cannot be merged.</param>
@@ -62,31 +68,50 @@ internal sealed class MergedObjects
             service = service with { Network = service.Network + IPv6Suffix };
         var wanted = new Pool(service, position);
         // An import by an earlier release has the same backends, and none of the labels.
-        var pool = _pools.Find(one => one.Key == wanted.Key && one.Tags.SetEquals(wanted.Tags))
-            ?? _pools.Find(one => one.Key == wanted.Key && one.Service.Name == service.Name && one.Added.Count == 0
+        var pool = _byTags.GetValueOrDefault(wanted.TaggedKey)
+            ?? (_byName.GetValueOrDefault((service.Network, service.Name)) is { } one
+                && one.Key == wanted.Key && one.Service.Name == service.Name && one.Added.Count == 0
                 && one.Service.Labels?.ContainsKey(ConsulLabels.Service) != true && one.Service.Backends is [_, ..]
-                && IsReplaced(one.Service, service));
-        var result = pool is null ? WithFreeName(wanted) : Combine(pool.Service, service);
+                && IsReplaced(one.Service, service) ? one : null);
         if (pool is null)
-            _pools.Add(pool = wanted);
+        {
+            wanted.Service = WithFreeName(wanted);
+            AddPool(pool = wanted);
+        }
+        else
+        {
+            var combined = Combine(pool.Service, service);
+            if (_byTags.GetValueOrDefault(pool.TaggedKey) == pool)
+                _byTags.Remove(pool.TaggedKey);
+            pool.Service = combined;
+            _byTags[pool.TaggedKey] = pool;
+        }
         pool.Added.UnionWith(Replaces(service));
-        _objects[pool.Position ??= position] = new WantedObject { Service = pool.Service = result };
+        _objects[pool.Position ??= position] = new WantedObject { Service = pool.Service };
+    }
+
+    private void AddPool(Pool pool)
+    {
+        _pools.Add(pool);
+        _byTags.TryAdd(pool.TaggedKey, pool);
+        foreach (var name in (pool.Service.Aliases ?? []).Prepend(pool.Service.Name))
+            _byName.TryAdd((pool.Service.Network, name), pool);
     }
 
     /// <summary>An existing network cannot get an IPv6 subnet, so IPv6 backends then go to a second one.</summary>
     private void AddNetwork(NetworkCreateRequest network, int position)
     {
-        var existing = _snapshot.Networks.Values.FirstOrDefault(known => known.Name == network.Name);
+        var existing = _snapshot.Named(Kinds.Network, network.Name).FirstOrDefault();
         if (existing is { Subnet6: null } && network.Subnet6 is not null)
         {
             _withoutIPv6.Add(network.Name);
             AddNetwork(network with { Name = network.Name + IPv6Suffix }, position);
         }
-        else if (!_objects.Exists(other => other.Network?.Name == network.Name))
+        else if (_networks.Add(network.Name))
         {
             // Later imports may have IPv4 backends.
             if (existing is null && network is { Subnet6: not null, Subnet: null })
-                network = network with { Subnet = SubnetAllocation.NextSubnet(_snapshot).ToString() };
+                network = network with { Subnet = SubnetAllocation.NextSubnet(RegistryState.Of(_snapshot)).ToString() };
             _objects[position] = new WantedObject { Network = existing is null ? network : WantedObjects.Of(existing) };
         }
     }
@@ -95,9 +120,8 @@ internal sealed class MergedObjects
     {
         var service = pool.Service;
         var tagged = DnsLabel.From(string.Join('-', [service.Name, .. pool.Tags.Order(StringComparer.Ordinal)]), true, maxLength: 56);
-        var name = Enumerable.Range(2, _pools.Count).Select(number => $"{tagged}-{Names.Text(number)}").Prepend(tagged)
-            .Prepend(service.Name).First(one => !_pools.Exists(other => other.Service.Network == service.Network
-                && (other.Service.Name == one || other.Service.Aliases?.Contains(one) == true)));
+        var name = Enumerable.Range(2, _byName.Count).Select(number => $"{tagged}-{Names.Text(number)}").Prepend(tagged)
+            .Prepend(service.Name).First(one => !_byName.ContainsKey((service.Network, one)));
         return name == service.Name ? service
             : service with { Name = name, Labels = new(service.Labels ?? []) { [ConsulLabels.Service] = pool.Key.Name } };
     }
@@ -140,7 +164,7 @@ internal sealed class MergedObjects
     }
 
     private bool HasContainers(ServiceCreateRequest service) => _snapshot.Find(Kinds.Network, service.Network).Value is { } network
-        && _snapshot.Find(Kinds.Service, service.Name, network.Id).Value is { } stored && _snapshot.EndpointsOf(stored).Any();
+        && _snapshot.Named(Kinds.Service, service.Name, network.Id).SelectMany(_snapshot.EndpointsOf).Any();
 
     private static ExternalCheck? CheckOf(ServiceCreateRequest service) =>
         HealthSpecs.Parse(service.Health, null) is { } check ? new ExternalCheck(check, HealthWords.Of(check)!) : null;
@@ -172,6 +196,9 @@ internal sealed class MergedObjects
 
         public (string Network, string Name) Key { get; } =
             (service.Network, service.Labels?.GetValueOrDefault(ConsulLabels.Service) ?? service.Name);
+
+        public (string Network, string Name, string Tags) TaggedKey =>
+            (Key.Network, Key.Name, string.Concat(Tags.Order(StringComparer.Ordinal).Select(tag => $"{tag.Length}:{tag}")));
 
         public HashSet<string> Tags => [.. ConsulLabels.ReadTags(Service.Labels?.GetValueOrDefault(ConsulLabels.Tags))];
     }

@@ -35,8 +35,10 @@ internal sealed class ObjectSteps(ApplyRequest request, Snapshot start, string b
             .OrderBy(vip => vip.Name, StringComparer.Ordinal),
     ];
 
-    private Dictionary<string, FloatingVip> Renames => field ??= !request.Prune ? [] : VipRenames.Find(
-        request.Objects.Select(item => item.Vip).OfType<VipCreateRequest>().Where(vip => Vip(start, vip.Name) is null), DroppedVips);
+    private VipRenames Predecessors => field ??= new(DroppedVips);
+
+    private Dictionary<string, FloatingVip> Renames => field ??= !request.Prune ? [] : Predecessors.Find(
+        request.Objects.Select(item => item.Vip).OfType<VipCreateRequest>().Where(vip => Vip(start, vip.Name) is null));
 
     public List<ObjectStep> Make() =>
     [
@@ -51,6 +53,7 @@ internal sealed class ObjectSteps(ApplyRequest request, Snapshot start, string b
         string NetworkOf(Service service) => start.Networks[service.NetworkId].Name;
         var networks = request.Objects.Select(item => item.Network?.Name).ToHashSet();
         var services = request.Objects.Select(item => item.Service).OfType<ServiceCreateRequest>()
+            .Where(service => !networks.Contains(service.Network) || Network(start, service.Network) is not null)
             .Select(service => (start.Find(Kinds.Network, service.Network).Value?.Id, service.Name)).ToHashSet();
         return
         [
@@ -92,7 +95,7 @@ internal sealed class ObjectSteps(ApplyRequest request, Snapshot start, string b
         snapshot => FindService(snapshot, wanted.Network, wanted.Name), async (registry, asOf, cancel) =>
         {
             var network = Resolve.Network(registry.Current, wanted.Network);
-            var service = registry.Current.ServicesOf(network).FirstOrDefault(service => service.Name == wanted.Name);
+            var service = Service(registry.Current, network, wanted.Name);
             checkPorts(PortSpecs.Parse(wanted.Ports, wanted.PublishMode ?? default), service?.Ports ?? []);
             if (service is null)
                 return (await registry.Services.CreateAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
@@ -103,10 +106,9 @@ internal sealed class ObjectSteps(ApplyRequest request, Snapshot start, string b
             return (await registry.Services.UpdateAsync(service.Id, null, AsUpdate(wanted), by, cancel, asOf)).Revision;
         })
     {
-        Update = snapshot => Network(snapshot, wanted.Network) is { } network
-            && snapshot.ServicesOf(network).FirstOrDefault(service => service.Name == wanted.Name) is { } service
-                ? (service.Id, AsUpdate(wanted))
-                : null,
+        Update = snapshot => Network(snapshot, wanted.Network) is { } network && Service(snapshot, network, wanted.Name) is { } service
+            ? (service.Id, AsUpdate(wanted))
+            : null,
     };
 
     private ServiceCreateRequest AsUpdate(ServiceCreateRequest wanted) =>
@@ -126,7 +128,7 @@ internal sealed class ObjectSteps(ApplyRequest request, Snapshot start, string b
                 Unchangeable.Check(vip, wanted);
                 return (await registry.Vips.UpdateAsync(vip.Id, AsUpdate(wanted), by, cancel, asOf)).Revision;
             }
-            if (!request.Prune && DroppedVips.Find(dropped => VipRenames.SharesAddress(dropped, wanted)) is { } old)
+            if (!request.Prune && Predecessors.SharingAddress(wanted).FirstOrDefault() is { } old)
                 throw Refuse.Conflict("address-taken", "addresses", string.Join(", ", wanted.Addresses!),
                     $"floating VIP '{old.Name}' is no longer in the applied files, but still has this address",
                     $"add --prune to rename '{old.Name}', or choose another address");
@@ -164,8 +166,7 @@ internal sealed class ObjectSteps(ApplyRequest request, Snapshot start, string b
             : null;
 
     private static FoundObject? FindService(Snapshot snapshot, string network, string name) =>
-        snapshot.Find(Kinds.Network, network).Value is { } on
-            && snapshot.ServicesOf(on).FirstOrDefault(service => service.Name == name) is { } service
+        snapshot.Find(Kinds.Network, network).Value is { } on && Service(snapshot, on, name) is { } service
             ? new(Kinds.Service.Key(service.Id), new WantedObject { Service = WantedObjects.Of(snapshot, service) }, SetOf(service.Labels))
             : null;
 
@@ -175,9 +176,10 @@ internal sealed class ObjectSteps(ApplyRequest request, Snapshot start, string b
             : null;
 
     // By name alone: a reference may also be the beginning of an id.
-    private static Network? Network(Snapshot snapshot, string name) =>
-        snapshot.Find(Kinds.Network, name).Candidates.FirstOrDefault(network => network.Name == name);
+    private static Network? Network(Snapshot snapshot, string name) => snapshot.Named(Kinds.Network, name).FirstOrDefault();
 
-    private static FloatingVip? Vip(Snapshot snapshot, string name) =>
-        snapshot.Find(Kinds.Vip, name).Candidates.FirstOrDefault(vip => vip.Name == name);
+    private static Service? Service(Snapshot snapshot, Network network, string name) =>
+        snapshot.Named(Kinds.Service, name, network.Id).FirstOrDefault();
+
+    private static FloatingVip? Vip(Snapshot snapshot, string name) => snapshot.Named(Kinds.Vip, name).FirstOrDefault();
 }

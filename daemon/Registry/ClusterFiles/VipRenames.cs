@@ -4,24 +4,28 @@ using OverlayNet.Contracts;
 namespace OverlayNet.Daemon.Registry;
 
 /// <summary>Recognizes a floating VIP that has a new name in a cluster file by its addresses. Pure.</summary>
-internal static class VipRenames
+/// <param name="dropped">Floating VIPs that the file owns and no longer names.</param>
+internal sealed class VipRenames(List<FloatingVip> dropped)
 {
+    private readonly ILookup<IPAddress, FloatingVip> _byAddress =
+        dropped.SelectMany(vip => Parse(vip.Addresses), (vip, address) => (vip, address)).ToLookup(one => one.address, one => one.vip);
+
     /// <param name="added">Floating VIPs of the file whose names the cluster does not have.</param>
-    /// <param name="dropped">Floating VIPs that the file owns and no longer names.</param>
     /// <returns>By their new names, the dropped ones that can be updated in place.</returns>
-    public static Dictionary<string, FloatingVip> Find(IEnumerable<VipCreateRequest> added, List<FloatingVip> dropped)
+    public Dictionary<string, FloatingVip> Find(IEnumerable<VipCreateRequest> added)
     {
-        var renames = new Dictionary<string, FloatingVip>();
+        var (renames, used) = (new Dictionary<string, FloatingVip>(), new HashSet<string>());
         foreach (var wanted in added)
         {
-            if (dropped.Find(vip => SharesAddress(vip, wanted) && !renames.ContainsValue(vip) && CanBecome(vip, wanted)) is { } found)
-                renames.TryAdd(wanted.Name, found);
+            if (SharingAddress(wanted).FirstOrDefault(vip => !used.Contains(vip.Id) && CanBecome(vip, wanted)) is { } found
+                && renames.TryAdd(wanted.Name, found))
+                used.Add(found.Id);
         }
         return renames;
     }
 
-    public static bool SharesAddress(FloatingVip vip, VipCreateRequest wanted) =>
-        Parse(vip.Addresses).Intersect(Parse(wanted.Addresses)).Any();
+    public IEnumerable<FloatingVip> SharingAddress(VipCreateRequest wanted) =>
+        Parse(wanted.Addresses).SelectMany(address => _byAddress[address]).OrderBy(vip => vip.Name, StringComparer.Ordinal);
 
     private static bool CanBecome(FloatingVip vip, VipCreateRequest wanted)
     {

@@ -37,9 +37,7 @@ internal static class VipAddressClaims
             is { } owner)
             throw Refuse.Conflict("address-taken", "addresses", address.ToString(), $"this is the address of node '{owner.Name}'",
                 "choose an unused address in the hosts' subnet");
-        if (snapshot.Networks.Values.FirstOrDefault(
-            network => (network.Subnet4 is { } four && four.Contains(address))
-                || (network.Subnet6 is { } six && six.Contains(address))) is { } network)
+        if (snapshot.NetworkContaining(address) is { } network)
             throw Refuse.Conflict("address-in-network", "addresses", address.ToString(),
                 $"the address is inside overlay network '{network.Name}'",
                 "choose an address in the hosts' subnet");
@@ -47,7 +45,7 @@ internal static class VipAddressClaims
         if (taken is not null)
             throw Refuse.Conflict("address-taken", "addresses", address.ToString(),
                 $"floating VIP '{snapshot.Vips.GetValueOrDefault(taken)?.Name ?? taken}' already has this address",
-                "choose another address, or remove that floating VIP first");
+                "choose another address, or remove that floating VIP first").HeldBy(Kinds.Vip.Key(taken));
         // By the moment it is known whose rest it is: another VIP may have had the address since.
         if (restsUntil > draft.NowUnixMs && vip.GivenUp.GetValueOrDefault(address.ToString()) != restsUntil)
             throw Refuse.Conflict(VipQuarantine.ErrorCode, "addresses", address.ToString(),

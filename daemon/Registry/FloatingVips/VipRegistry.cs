@@ -84,7 +84,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
             draft.GuardAlive(Kinds.Service.Key(id));
         }
         if (vip.Ports.Count > 0)
-            PublishingChecks.Check([.. snapshot.Services.Values], [.. snapshot.Vips.Values.Where(other => other.Id != vip.Id), vip]);
+            PublishingChecks.Check(snapshot, vip);
         if (isNew)
             ClaimNew(draft, vip);
         else
@@ -113,7 +113,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
 
     private static void ClaimName(Draft draft, FloatingVip vip)
     {
-        if (draft.Snapshot.Find(Kinds.Vip, vip.Name).Candidates.Any(other => other.Name == vip.Name))
+        if (draft.Snapshot.Named(Kinds.Vip, vip.Name).Any())
             throw Refuse.Conflict("name-taken", "name", vip.Name, "a floating VIP with this name already exists", "choose another name");
         draft.Claim(Keys.VipName(vip.Name), vip.Id);
     }
@@ -121,7 +121,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
     // An IPv4 and an IPv6 floating VIP share the key, so it is guarded like a sync group's.
     private static void ClaimVrid(Draft draft, FloatingVip vip)
     {
-        if (draft.Snapshot.Vips.Values.FirstOrDefault(other => other.Interface == vip.Interface && VipMembers.ShareVrid(vip, other))
+        if (draft.Snapshot.VipsWithVrid(vip.Vrid).FirstOrDefault(one => one.Interface == vip.Interface && VipMembers.ShareVrid(vip, one))
             is { } rival)
             throw Refuse.Conflict("vrid-taken", "vrid", Names.Text(vip.Vrid),
                 $"floating VIP '{rival.Name}' already uses this VRID on {vip.Interface}", "choose another --vrid");
@@ -135,6 +135,8 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         if (!before.Addresses.SequenceEqual(after.Addresses))
             ClaimVrid(draft, after);
         after = VipAddressClaims.ChangeAddresses(draft, before, after);
+        if (before.EqualPriorities == after.EqualPriorities && GroupDifference(before, after) is null)
+            return after;
         // The members of a sync group move together, so they share these settings.
         foreach (var other in FloatingVipRules.OfSet(draft.Snapshot, after.LeaseSet).Where(other => other.Id != after.Id))
             draft.Put((after.Mode == other.Mode ? other : VipConversion.OfGroupMember(other)) with
@@ -170,20 +172,24 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
 
     private static void CheckGroup(Snapshot snapshot, FloatingVip vip)
     {
-        foreach (var other in FloatingVipRules.OfSet(snapshot, vip.LeaseSet))
-        {
-            var differs = other.Mode != vip.Mode ? "mode"
-                : other.Profile != vip.Profile ? "profile"
-                : other.StoreLoss != vip.StoreLoss ? "storeLoss"
-                : other.Preempt != vip.Preempt || other.PreemptDelayMs != vip.PreemptDelayMs ? "preempt"
-                : other.Priority != vip.Priority || !Same(other.Priorities, vip.Priorities) || !Same(other.NodeLabels, vip.NodeLabels)
-                    ? "priorities"
-                : null;
-            if (differs is not null)
-                throw Refuse.Conflict("sync-group-differs", differs, vip.Name,
-                    $"floating VIP '{other.Name}' in sync group '{vip.SyncGroup}' has a different value for this setting",
-                    "use the same value for all floating VIPs in the sync group");
-        }
+        // The stored members agree with each other.
+        if (snapshot.VipsOfSet(vip.LeaseSet).FirstOrDefault() is { } other && GroupDifference(other, vip) is { } differs)
+            throw Refuse.Conflict("sync-group-differs", differs, vip.Name,
+                $"floating VIP '{other.Name}' in sync group '{vip.SyncGroup}' has a different value for this setting",
+                "use the same value for all floating VIPs in the sync group");
+    }
+
+    /// <returns>The first setting that differs among those that a sync group shares; null: none.</returns>
+    private static string? GroupDifference(FloatingVip other, FloatingVip vip)
+    {
+        return other.Mode != vip.Mode ? "mode"
+            : other.Profile != vip.Profile ? "profile"
+            : other.StoreLoss != vip.StoreLoss ? "storeLoss"
+            : other.Preempt != vip.Preempt || other.PreemptDelayMs != vip.PreemptDelayMs ? "preempt"
+            : other.Priority != vip.Priority || !Same(other.Priorities, vip.Priorities) || !Same(other.NodeLabels, vip.NodeLabels)
+                ? "priorities"
+            : null;
+
         static bool Same<T>(IReadOnlyDictionary<string, T> a, IReadOnlyDictionary<string, T> b) =>
             a.Count == b.Count && a.All(entry => b.TryGetValue(entry.Key, out var value) && Equals(entry.Value, value));
     }
@@ -195,7 +201,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         VipAddressClaims.Release(draft, vip, VipAddressClaims.AddressesOf(vip), mayBeHeld: lease.Value?.Holder is not null);
         draft.Release(Keys.VipName(vip.Name));
         draft.GuardUnchanged(Keys.VipVrid(vip.Interface, vip.Vrid));
-        if (!draft.Snapshot.Vips.Values.Any(other => other.Id != id && (other.Interface, other.Vrid) == (vip.Interface, vip.Vrid)))
+        if (!draft.Snapshot.VipsWithVrid(vip.Vrid).Any(other => other.Id != id && other.Interface == vip.Interface))
             draft.Release(Keys.VipVrid(vip.Interface, vip.Vrid));
         draft.Delete(Kinds.Vip.Key(id));
         if (vip.SyncGroup is { } group)
@@ -203,7 +209,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
             draft.GuardUnchanged(Keys.VipGroup(group));
             draft.Mark(Keys.VipGroup(group), id);
         }
-        if (FloatingVipRules.OfSet(draft.Snapshot, vip.LeaseSet).Count == 1)
+        if (draft.Snapshot.VipsOfSet(vip.LeaseSet).All(other => other.Id == id))
         {
             // A renewal that comes between makes this fail and be planned again: nobody is left with a lease of nothing.
             draft.Guard(Guard.Unchanged(Keys.Lease(vip.LeaseSet), lease.Revision));

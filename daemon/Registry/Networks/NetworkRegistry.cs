@@ -92,12 +92,12 @@ public sealed class NetworkRegistry(RegistryCore core)
     {
         if (draft.Snapshot.Networks.TryGetValue(id, out var existing))
             return existing;
-        if (draft.Snapshot.Find(Kinds.Network, wanted.Name).Value is { } other && other.Name == wanted.Name)
+        if (draft.Snapshot.Named(Kinds.Network, wanted.Name).Any())
             throw Refuse.Conflict("name-taken", "name", wanted.Name, "a network with this name already exists",
                 "choose another name, or remove that network first");
         var subnet4 = wanted.Subnet4;
         if (subnet4 is null && wanted.Subnet6 is null)
-            subnet4 = SubnetAllocation.NextSubnet(draft.Snapshot);
+            subnet4 = SubnetAllocation.NextSubnet(draft.State);
         foreach (var subnet in new[] { subnet4, wanted.Subnet6 })
         {
             if (subnet is not null)
@@ -155,20 +155,19 @@ public sealed class NetworkRegistry(RegistryCore core)
 
     internal static int ChooseVni(Draft draft, int? wanted)
     {
-        var taken = draft.Snapshot.Networks.Values.ToDictionary(n => n.Vni, n => n.Name);
         if (wanted is { } vni)
         {
-            return taken.TryGetValue(vni, out var owner)
+            return draft.Snapshot.NetworkWithVni(vni) is { Name: var owner }
                 ? throw Refuse.Conflict("vni-taken", "vni", Names.Text(vni), $"network '{owner}' already uses this VNI",
                     "choose another VNI, or leave it out to have one assigned automatically")
                 : vni;
         }
         // The next after the last, not the lowest free one: a node that lags behind may still carry a removed network's frames.
-        for (var (tries, next) = (0, draft.State.LastVni + 1); tries <= taken.Count + 1; tries++, next++)
+        for (var (tries, next) = (0, draft.State.LastVni + 1); tries <= draft.Snapshot.Networks.Count + 1; tries++, next++)
         {
             if (next is < NetworkSettings.FirstAutomaticVni or > NetworkSettings.MaxVni)
                 next = NetworkSettings.FirstAutomaticVni;
-            if (!taken.ContainsKey(next))
+            if (draft.Snapshot.NetworkWithVni(next) is null)
                 return next;
         }
         throw Refuse.Conflict("vni-exhausted", "vni", null, "every VNI is taken", "remove networks that are no longer needed");

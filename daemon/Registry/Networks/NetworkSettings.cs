@@ -55,14 +55,6 @@ internal static class NetworkSettings
         };
     }
 
-    /// <summary>The /24s of <see cref="AutomaticRange"/>.</summary>
-    public static IEnumerable<IPNetwork> AutomaticSubnets()
-    {
-        var last = (ulong)Prefixes.LastOffset(AutomaticRange);
-        for (var offset = 0ul; offset <= last; offset += 256)
-            yield return new IPNetwork(Prefixes.At(AutomaticRange, offset), 24);
-    }
-
     private static IPNetwork Subnet(string field, string text, int bits)
     {
         var example = bits == 32 ? "10.1.0.0/24" : "fd00:1::/64";

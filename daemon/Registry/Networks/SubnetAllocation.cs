@@ -4,25 +4,27 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>Which subnets are free: those that overlap no network, no route or name server of a node, and no external backend.
-/// Pure.</summary>
+/// <summary>Which subnets are free: those that overlap no network, no route or name server of a node, and no external backend.</summary>
 internal static class SubnetAllocation
 {
+    private const int AutomaticLength = 24;
+    private static readonly int AutomaticCount = 1 << (AutomaticLength - NetworkSettings.AutomaticRange.PrefixLength);
+
     /// <summary>
     /// The subnets to assign automatically, best first. Those under a summary route come last, and from the end of the range, because
     /// address plans fill from the start.
     /// </summary>
     public static IEnumerable<IPNetwork> FreeSubnets(Snapshot snapshot) =>
-        NetworkSettings.AutomaticSubnets().Where(subnet => FindHostRoute(snapshot, subnet, NetworkPrefix.IsDefaultRoute) is null)
-            .Concat(NetworkSettings.AutomaticSubnets().Reverse()
-                .Where(one => FindHostRoute(snapshot, one, NetworkPrefix.IsSummary) is null))
-            .Where(subnet => FindOverlap(snapshot, subnet) is null && FindBackend(snapshot, subnet) is null
-                && FindNameServer(snapshot, subnet) is null);
+        Enumerable.Range(0, 2 * AutomaticCount).Select(rank => FreeCandidate(snapshot, rank)).OfType<IPNetwork>();
 
-    public static IPNetwork NextSubnet(Snapshot snapshot)
+    /// <summary>The first of <see cref="FreeSubnets"/>.</summary>
+    public static IPNetwork NextSubnet(RegistryState state)
     {
-        if (FreeSubnets(snapshot).Take(1).ToList() is [var subnet])
-            return subnet;
+        for (; state.UnavailableSubnets < 2 * AutomaticCount; state.UnavailableSubnets++)
+        {
+            if (FreeCandidate(state.Snapshot, state.UnavailableSubnets) is { } subnet)
+                return subnet;
+        }
         throw Refuse.Conflict("subnet-exhausted", "subnet", null,
             $"every /24 of {NetworkSettings.AutomaticRange} overlaps a network or a node's route", "give a subnet with --subnet");
     }
@@ -35,7 +37,7 @@ internal static class SubnetAllocation
                 $"the subnet overlaps the existing route {route} on node '{node.Name}'",
                 "choose a subnet that no node has a route to, or leave it out to have one assigned automatically" +
                 (FindHostRoute(snapshot, subnet, _ => true) is null ? "; if that part of the route is unused, use --allow-overlap" : ""));
-        if (FindBackend(snapshot, subnet) is { } backend)
+        if (snapshot.ExternalIn(subnet) is { } backend)
             throw Refuse.Conflict("subnet-overlaps-backend", field, subnet.ToString(),
                 $"the subnet contains {backend.Name}, an external backend of service '{snapshot.Services[backend.ServiceId!].Name}'",
                 "choose another subnet, or leave it out to have one assigned automatically");
@@ -70,12 +72,21 @@ internal static class SubnetAllocation
         where subnet.Contains(server)
         select ((Node, IPAddress)?)(node, server)).FirstOrDefault();
 
-    private static Backend? FindBackend(Snapshot snapshot, IPNetwork subnet) =>
-        snapshot.Externals.FirstOrDefault(server => subnet.Contains(server.Address!));
+    /// <returns>Null: the candidate of this rank is not free.</returns>
+    private static IPNetwork? FreeCandidate(Snapshot snapshot, int rank)
+    {
+        var isPreferred = rank < AutomaticCount;
+        var number = (uint)(isPreferred ? rank : (2 * AutomaticCount) - 1 - rank);
+        var subnet = new IPNetwork(Prefixes.At(NetworkSettings.AutomaticRange, number << (32 - AutomaticLength)), AutomaticLength);
+        return FindHostRoute(snapshot, subnet, isPreferred ? NetworkPrefix.IsDefaultRoute : NetworkPrefix.IsSummary) is null
+            && FindOverlap(snapshot, subnet) is null && snapshot.ExternalIn(subnet) is null && FindNameServer(snapshot, subnet) is null
+                ? subnet
+                : null;
+    }
 
     private static (Network Network, IPNetwork Subnet)? FindOverlap(Snapshot snapshot, IPNetwork subnet)
     {
-        foreach (var network in snapshot.Networks.Values)
+        foreach (var network in snapshot.NetworksOverlapping(subnet))
         {
             foreach (var other in Subnets(network))
             {

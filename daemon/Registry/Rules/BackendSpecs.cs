@@ -15,11 +15,11 @@ internal static class BackendSpecs
     public static IReadOnlyList<ExternalBackend> Parse(IReadOnlyList<string>? specs)
     {
         Limits.Check("backends", specs?.Count ?? 0, Limits.Backends, "backends");
-        var backends = new List<ExternalBackend>();
+        var (backends, places) = (new List<ExternalBackend>(), new HashSet<string>());
         foreach (var spec in specs ?? [])
         {
             var backend = Parse(spec);
-            if (backends.Any(other => other.Place() == backend.Place()))
+            if (!places.Add(backend.Place()))
                 throw Refuse.Invalid("duplicate-backend", Field, spec, "the service already has this backend", "list each backend once");
             backends.Add(backend);
         }
@@ -80,11 +80,9 @@ internal static class ExternalAddresses
             return "an IPv4-mapped IPv6 address cannot be a backend; use the plain IPv4 address";
         if (Never.FirstOrDefault(never => never.Range.Contains(address)).What is { } what)
             return what;
-        if (snapshot.Networks.Values.FirstOrDefault(
-            network => network.Subnet4?.Contains(address) == true || network.Subnet6?.Contains(address) == true) is { } inside)
+        if (snapshot.NetworkContaining(address) is { } inside)
             return $"the address is inside overlay network '{inside.Name}' of this cluster";
-        return snapshot.Vips.Values.FirstOrDefault(
-            vip => vip.AllAddresses.Any(own => IPAddress.TryParse(own.Split('/')[0], out var held) && held.Equals(address))) is { } vip
+        return snapshot.VipsAt(address).FirstOrDefault() is { } vip
             ? $"the address is floating VIP '{vip.Name}' of this cluster"
             : null;
     }

@@ -21,8 +21,7 @@ internal static class FloatingVipRules
             .ThenBy(node => node.Id, StringComparer.Ordinal)];
 
     /// <summary>The VIPs of one lease set, in an order that is the same everywhere.</summary>
-    public static IReadOnlyList<FloatingVip> OfSet(Snapshot snapshot, string set) =>
-        [.. snapshot.Vips.Values.Where(vip => vip.LeaseSet == set).OrderBy(vip => vip.Id, StringComparer.Ordinal)];
+    public static IReadOnlyList<FloatingVip> OfSet(Snapshot snapshot, string set) => [.. snapshot.VipsOfSet(set)];
 
     /// <summary>The priorities as <c>--priority</c> takes them.</summary>
     public static IEnumerable<string> PrioritySpecs(Snapshot snapshot, FloatingVip vip)

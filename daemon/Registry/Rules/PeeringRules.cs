@@ -56,8 +56,7 @@ internal static class PeeringRules
         if (export is not null)
             peering = peering with { ExportedTo = [.. List(export).Select(name => Named(snapshot, name).Name)] };
         foreach (var name in peering.ExportedTo.Except(service.Peering?.ExportedTo ?? []))
-            Limits.Check("export", snapshot.Services.Values.Count(other => Exports(other, name)) + 1,
-                MostExports, "services for one peer");
+            Limits.Check("export", snapshot.CountExportsTo(name) + 1, MostExports, "services for one peer");
         if (import is not null || failover is not null)
             peering = WithRemotes(snapshot, network, service, peering,
                 import ?? ImportOf(service) ?? "", failover ?? FailoverOf(service) ?? "");
@@ -149,7 +148,7 @@ internal static class PeeringRules
         };
         if (failover == Nearest && wanted.Count == 0)
             throw NotExported("failover", failover, "no peer exports", own);
-        if (snapshot.ServicesOf(network).FirstOrDefault(other => other.Id != service.Id && ImportOf(other) == import) is { } twin)
+        if (snapshot.ServicesUsing(network, import).FirstOrDefault(one => one.Id != service.Id && ImportOf(one) == import) is { } twin)
             throw Refuse.Conflict("imported", "import", import, $"service '{twin.Name}' on this network already imports this service",
                 "use the existing service");
         return peering with

@@ -5,8 +5,6 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Creates, updates and removes services.</summary>
 public sealed class ServiceRegistry(RegistryCore core)
 {
-    internal const string PortTaken = "port-taken";
-
     public async Task<Written<Service>> CreateAsync(
         ServiceCreateRequest request, string by = "local", CancellationToken cancel = default)
     {
@@ -72,14 +70,12 @@ public sealed class ServiceRegistry(RegistryCore core)
     {
         var after = changes.ConvertAll(change => PlanOne(draft, change.Start, change.Spec));
         var before = after.Select(service => draft.Snapshot.Services.GetValueOrDefault(service.Id)).OfType<Service>().ToList();
-        foreach (var service in after.Where(service => service.Ports.Any(port => port.Published != 0)
-            && before.Find(old => old.Id == service.Id)?.Ports.SequenceEqual(service.Ports) != true))
+        var changed = after.FindAll(one => draft.Snapshot.Services.GetValueOrDefault(one.Id)?.Ports.SequenceEqual(one.Ports) != true);
+        if (changed.FindLast(service => service.Ports.Any(port => port.Published != 0)) is { } publishing)
         {
-            List<Service> all = [.. draft.Snapshot.Services.Values.Except(before), .. after];
-            CheckPublished(draft.Snapshot, service, all);
-            PublishingChecks.Check(all.FindAll(one => one.NetworkId == service.NetworkId), [.. draft.Snapshot.Vips.Values]);
+            PublishingChecks.Check(draft.Snapshot, changed);
             draft.GuardUnchanged(Keys.AllPublished);
-            draft.Mark(Keys.AllPublished, service.Id);
+            draft.Mark(Keys.AllPublished, publishing.Id);
         }
         var had = Owners(before);
         foreach (var (key, owner) in Owners(after))
@@ -177,35 +173,12 @@ public sealed class ServiceRegistry(RegistryCore core)
 
     private static void CheckNames(Snapshot snapshot, Network network, Service service)
     {
-        foreach (var other in snapshot.ServicesOf(network))
+        foreach (var name in service.Aliases.Prepend(service.Name))
         {
-            if (other.Id == service.Id)
-                continue;
-            var names = other.Aliases.Append(other.Name).ToHashSet();
-            if (names.Contains(service.Name))
-                throw Refuse.Conflict("name-taken", "name", service.Name,
-                    $"service '{other.Name}' of network '{network.Name}' already has this name or alias", "choose another name");
-            if (service.Aliases.FirstOrDefault(names.Contains) is { } alias)
-                throw Refuse.Conflict("name-taken", "aliases", alias,
-                    $"service '{other.Name}' of network '{network.Name}' already has this name or alias", "choose another alias");
-        }
-    }
-
-    /// <param name="all">Every service as it will be.</param>
-    private static void CheckPublished(Snapshot snapshot, Service service, List<Service> all)
-    {
-        Limits.Check("ports", all.Where(one => one.NetworkId == service.NetworkId).SelectMany(one => one.Ports)
-            .Count(port => port is { Published: not 0, Further: > 0 }), Limits.PublishedRanges, "published ranges in a network");
-        foreach (var other in all.Where(other => other.Id != service.Id))
-        {
-            foreach (var theirs in other.Ports.Where(port => port.Published != 0))
-            {
-                if (service.Ports.FirstOrDefault(theirs.Overlaps) is { } port)
-                    throw Refuse.Conflict(PortTaken, "ports", $"{port.PublishedSpec()}:{PortText.Range(port.Target, port.Count)}",
-                        $"port {Math.Max(port.Published, theirs.Published)}/{(port.Protocol == PortProtocol.Tcp ? "tcp" : "udp")} is "
-                        + $"published by service '{other.Name}' of network '{snapshot.Networks.GetValueOrDefault(other.NetworkId)?.Name}'",
-                        "publish another port, or remove the port from the other service first");
-            }
+            if (snapshot.ServicesCalled(network, name).FirstOrDefault(other => other.Id != service.Id) is { } other)
+                throw Refuse.Conflict("name-taken", name == service.Name ? "name" : "aliases", name,
+                    $"service '{other.Name}' of network '{network.Name}' already has this name or alias",
+                    name == service.Name ? "choose another name" : "choose another alias").HeldBy(Kinds.Service.Key(other.Id));
         }
     }
 

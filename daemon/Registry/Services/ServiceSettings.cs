@@ -107,7 +107,7 @@ internal static class ServiceSettings
         bool IsIn(IPNetwork? subnet) => subnet?.PrefixLength <= on.PrefixLength && Prefixes.Overlap(subnet.Value, on);
         if (NotForwarded.Any(subnet => IsIn(subnet)))
             return "packets for a broadcast, multicast or IPv6 link-local address cannot be forwarded to a backend";
-        return snapshot.Networks.Values.FirstOrDefault(network => IsIn(network.Subnet4) || IsIn(network.Subnet6)) is { } overlay
+        return snapshot.NetworksOverlapping(on).FirstOrDefault(network => IsIn(network.Subnet4) || IsIn(network.Subnet6)) is { } overlay
             && !snapshot.Nodes.Values.Any(node => node.HostRoutes.Any(route => Prefixes.Overlap(route, on)))
             ? $"the address is inside network '{overlay.Name}', so no host has it"
             : null;

@@ -10,6 +10,7 @@ public sealed partial class Snapshot
     {
         // An ImmutableDictionary.Builder for each kind that is in use, at ObjectKind.Index.
         private readonly object?[] _tables = new object?[Kinds.All.Length];
+        private readonly SecondaryIndexes?[] _indexes = new SecondaryIndexes?[Kinds.All.Length];
 
         public Builder()
         {
@@ -52,10 +53,13 @@ public sealed partial class Snapshot
         public object[] Freeze() => Array.ConvertAll(Kinds.All,
             kind => _tables[kind.Index] is null && Origin is not null ? Origin._tables[kind.Index] : kind.Freeze(_tables[kind.Index]));
 
+        public SecondaryIndexes[] FreezeIndexes() =>
+            Array.ConvertAll(Kinds.All, kind => _indexes[kind.Index] ?? Origin?.IndexesOf(kind) ?? new());
+
         public void Put<T>(ObjectKind<T> kind, T value) where T : class
         {
             var id = kind.IdOf(value);
-            Delete(kind, id);
+            Indexes(kind).Update(id, Remove(kind, id), value);
             if (value is Endpoint endpoint)
                 value = (T)(object)Lean(endpoint);
             Table(kind)[id] = value;
@@ -64,16 +68,20 @@ public sealed partial class Snapshot
             AddToIndexes(value);
         }
 
-        public void Delete<T>(ObjectKind<T> kind, string id) where T : class
+        public void Delete<T>(ObjectKind<T> kind, string id) where T : class => Indexes(kind).Update(id, Remove(kind, id), null);
+
+        private SecondaryIndexes Indexes(ObjectKind kind) => _indexes[kind.Index] ??= Origin?.IndexesOf(kind).Copy() ?? new();
+
+        private T? Remove<T>(ObjectKind<T> kind, string id) where T : class
         {
-            // Each Put comes here too.
             if (typeof(T) == typeof(Endpoint) && Origin is not null)
                 ChangedEndpoints.Add(id);
             if (!Table(kind).Remove(id, out var value))
-                return;
+                return null;
             if (NameKeyOf(kind, value) is { } key)
                 RemoveName(key, id);
             RemoveFromIndexes(value);
+            return value;
         }
 
         private ImmutableDictionary<string, T>.Builder Table<T>(ObjectKind<T> kind) where T : class =>

@@ -18,6 +18,7 @@ public sealed partial class Snapshot
 
     // An ImmutableDictionary for each kind, at ObjectKind.Index.
     private readonly object[] _tables;
+    private readonly SecondaryIndexes[] _indexes;
     private readonly ImmutableDictionary<NameKey, Ids> _byName;
     private readonly ImmutableDictionary<string, IReadOnlyList<Backend>> _externalServers;
     private readonly ImmutableDictionary<string, ImmutableHashSet<string>> _serviceEndpoints;
@@ -39,6 +40,7 @@ public sealed partial class Snapshot
         Revision = from.Revision;
         _historyName = from.HistoryName;
         _tables = from.Freeze();
+        _indexes = from.FreezeIndexes();
         _byName = from.ByName.ToImmutable();
         _externalServers = from.ExternalServers.ToImmutable();
         _serviceEndpoints = from.ServiceEndpoints.ToImmutable();
@@ -108,6 +110,13 @@ public sealed partial class Snapshot
     /// <summary>The objects of a kind by id.</summary>
     public ImmutableDictionary<string, T> All<T>(ObjectKind<T> kind) where T : class =>
         (ImmutableDictionary<string, T>)_tables[kind.Index];
+
+    /// <summary>The objects with exactly this name.</summary>
+    /// <param name="networkId">For kinds whose names belong to a network.</param>
+    public IEnumerable<T> Named<T>(ObjectKind<T> kind, string name, string networkId = "") where T : class =>
+        _byName.GetValueOrDefault(new NameKey(kind, networkId, name)).All.Select(id => All(kind)[id]);
+
+    internal SecondaryIndexes IndexesOf(ObjectKind kind) => _indexes[kind.Index];
 
     /// <param name="changes">Further objects; null: none.</param>
     public static Snapshot From(RegistrySnapshot contract, IReadOnlyList<RegistryChange>? changes = null)
@@ -199,8 +208,7 @@ public sealed partial class Snapshot
     }
 
     /// <summary>Letter case does not matter.</summary>
-    public IEnumerable<Registration> RegistrationsNamed(string name) =>
-        _byName.GetValueOrDefault(new NameKey(Kinds.Registration, "", name.ToLowerInvariant())).All.Select(id => Registrations[id]);
+    public IEnumerable<Registration> RegistrationsNamed(string name) => Named(Kinds.Registration, name.ToLowerInvariant());
 
     /// <summary>Finds an object by id, name, or the beginning of an id.</summary>
     /// <param name="networkId">The network to look in; null: all, where equal names make the reference ambiguous.</param>
@@ -258,8 +266,7 @@ public sealed partial class Snapshot
     public IEnumerable<Endpoint> EndpointsOf(Node node) => Members(_nodeEndpoints, node.Id, Endpoints);
 
     /// <summary>Endpoints by their exact name; a container and a node's own may have the same.</summary>
-    public IEnumerable<Endpoint> EndpointsNamed(string name, Network network) =>
-        _byName.GetValueOrDefault(new NameKey(Kinds.Endpoint, network.Id, name)).All.Select(id => Endpoints[id]);
+    public IEnumerable<Endpoint> EndpointsNamed(string name, Network network) => Named(Kinds.Endpoint, name, network.Id);
 
     /// <summary>In no particular order.</summary>
     public IEnumerable<Service> ServicesOf(Network network) =>

@@ -342,7 +342,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
             return;
         if (ReservationOf(table, wanted) is not { } reservation)
             throw Refuse.Conflict("address-taken", field, wanted.ToString(), $"the address is in use by {Describe(owner)}",
-                "choose another address, or leave it out");
+                "choose another address, or leave it out").HeldBy(owner);
         var node = NodeName(reservation);
         throw Recallable([reservation], Refuse.Conflict("address-taken", field, wanted.ToString(),
             $"node '{node}' has reserved the address for a stopped container, and has not released it",

@@ -39,6 +39,9 @@ internal sealed class RegistryState
 
     public int LastVni { get; private set; }
 
+    /// <summary>How many of the first candidates for an automatic subnet are known not to be free. Reset by what may free one.</summary>
+    public int UnavailableSubnets { get; set; }
+
     /// <summary>Leases and bids of floating VIPs.</summary>
     public LeaseTable Leases { get; private set; } = LeaseTable.Empty;
 
@@ -104,7 +107,7 @@ internal sealed class RegistryState
         _removedNames.Clear();
         foreach (var table in _addresses.Values)
             table.Entries.Clear();
-        LastVni = 0;
+        (LastVni, UnavailableSubnets) = (0, 0);
         VipAddresses.Clear();
         (Recovery, Timelines, Converted) = (new(), new(identity.Incarnation, []), null);
         var objects = new List<RegistryChange>();
@@ -151,6 +154,8 @@ internal sealed class RegistryState
             History = Timelines.Name(batch),
             TraceParent = TraceOf(batch),
         };
+        if (changes.Exists(change => change is not { Node: null, Service: null, DeletedKind: null }))
+            UnavailableSubnets = 0;
         Snapshot = Snapshot.Apply(message);
         return message;
     }

@@ -9,8 +9,7 @@ namespace OverlayNet.Daemon.Registry;
 internal static class ServedNames
 {
     /// <summary>The service that a name belongs to.</summary>
-    public static Service? OwnerOf(Snapshot snapshot, Network network, string name) =>
-        snapshot.ServicesOf(network).FirstOrDefault(service => service.Name == name || service.Aliases.Contains(name));
+    public static Service? OwnerOf(Snapshot snapshot, Network network, string name) => snapshot.ServicesCalled(network, name).FirstOrDefault();
 
     /// <summary>Refuses an endpoint that would answer in the place of a service it is no member of; the guards keep it so until it is
     /// written.</summary>
@@ -38,17 +37,14 @@ internal static class ServedNames
     public static void Check(Draft draft, Network network, Service service, Service? before)
     {
         var names = service.Aliases.Append(service.Name).Except(before?.Aliases.Append(before.Name) ?? []).ToHashSet();
-        if (names.Count == 0)
-            return;
-        foreach (var endpoint in draft.Snapshot.EndpointsOf(network))
+        foreach (var name in names)
         {
-            if (endpoint.Kind == EndpointKind.Container && !endpoint.Serves(service.Id) && !RuntimeLabels.IsFollowed(endpoint)
-                && endpoint.Aliases.Append(endpoint.Name).FirstOrDefault(names.Contains) is { } name)
+            if (draft.Snapshot.EndpointsCalled(network, name).FirstOrDefault(
+                one => one.Kind == EndpointKind.Container && !one.Serves(service.Id) && !RuntimeLabels.IsFollowed(one)) is { } endpoint)
                 throw Refuse.Conflict("name-taken", name == service.Name ? "name" : "aliases", name,
                     $"endpoint '{endpoint.Name}' of network '{network.Name}' already has this name or alias",
                     "choose another name, or detach that endpoint, create the service, and attach the endpoint again with --service");
-        }
-        foreach (var name in names)
             draft.GuardUnchanged(Keys.EndpointName(network.Id, name));
+        }
     }
 }

@@ -16,13 +16,16 @@ public static class PortSpecs
         var ports = new List<ServicePort>();
         var first = new Dictionary<(PortProtocol, int Target), ServicePort>();
         var names = new HashSet<(PortProtocol, string)>();
+        var (singles, ranges) = (new HashSet<(PortProtocol, int Published)>(), new List<ServicePort>());
         foreach (var spec in specs ?? [])
         {
             var port = Parse(spec, mode);
             var target = (port.Protocol, port.Target);
             if (port.Count == 1 && !first.TryAdd(target, port) && (first[target].Published == 0 || port.Published == 0))
                 throw Refuse.Invalid("duplicate-port", "ports", spec, "the service already has this port", "list each port once");
-            if (ports.Find(port.Overlaps) is { } other)
+            // A single port with a new number can overlap only a range.
+            var rivals = port.Count == 1 && singles.Add((port.Protocol, port.Published)) ? ranges : ports;
+            if (port.Published != 0 && rivals.Find(port.Overlaps) is { } other)
                 throw Refuse.Invalid("duplicate-port", "ports", spec,
                     $"port {Math.Max(port.Published, other.Published)} is published twice",
                     "publish each port once");
@@ -34,6 +37,8 @@ public static class PortSpecs
                 throw Refuse.Invalid("duplicate-port", "ports", spec, "the service already has a port with this name",
                     "give each port a different name");
             ports.Add(port);
+            if (port.Count > 1)
+                ranges.Add(port);
         }
         return Distinct(ports);
     }

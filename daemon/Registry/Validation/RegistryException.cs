@@ -14,6 +14,11 @@ public sealed class RegistryException(int status, ErrorBody error, Exception? ca
 
     /// <summary>Reservations that caused the refusal; the request may succeed once a node has released one of them.</summary>
     internal IReadOnlyList<Reservation> ReservedBy { get; init; } = [];
+
+    /// <summary>The key of an object that has what the request wants, and must change first; null: the cause is another.</summary>
+    internal string? Holder { get; private init; }
+
+    internal RegistryException HeldBy(string key) => new(Status, Error) { Holder = key };
 }
 
 /// <summary>The refusals, in one form: field, value, what is wrong with it, what to do.</summary>
