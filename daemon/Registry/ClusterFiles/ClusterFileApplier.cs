@@ -96,7 +96,7 @@ internal static class ClusterFileApplier
             if (!isStuck)
                 continue;
             var refused = queue.Refused;
-            if (await TrySwapAsync(trial, refused, reviewed?.Revision, by, cancel) is { Count: > 0 } swapped)
+            if (await TrySwapsAsync(trial, refused, reviewed?.Revision, by, cancel) is { Count: > 0 } swapped)
             {
                 plan.AddRange(swapped);
                 var done = swapped.Select(planned => planned.Step.Object).ToHashSet();
@@ -138,17 +138,23 @@ internal static class ClusterFileApplier
 
     /// <summary>Services that each want a port of another are updated in one transaction, which the first one's step makes.</summary>
     /// <returns>Empty: that does not help.</returns>
-    private static async Task<List<Planned>> TrySwapAsync(
+    private static async Task<List<Planned>> TrySwapsAsync(
         ClusterRegistry trial, List<(ObjectStep Step, ErrorBody Error)> refused, long? asOf, string by, CancellationToken cancel)
     {
+        var (before, swapped) = (trial.Current, new List<Planned>());
+        var steps = refused.Where(one => one.Error.Code == PublishingChecks.PortTaken && one.Step.Update?.Invoke(before) is not null);
+        foreach (var group in PortSwaps.Groups(before, steps.Select(one => one.Step)))
+            swapped.AddRange(await TrySwapAsync(trial, group, asOf, by, cancel));
+        return swapped;
+    }
+
+    private static async Task<List<Planned>> TrySwapAsync(
+        ClusterRegistry trial, List<ObjectStep> steps, long? asOf, string by, CancellationToken cancel)
+    {
         var before = trial.Current;
-        var steps = refused.Where(one => one.Error.Code == PublishingChecks.PortTaken && one.Step.Update?.Invoke(before) is not null)
-            .Select(one => one.Step).ToList();
         var updates = steps.ConvertAll(step => step.Update!(before)!.Value);
         try
         {
-            if (steps.Count < 2)
-                return [];
             await trial.Services.UpdateTogetherAsync(updates, by, cancel, asOf);
         }
         catch (RegistryException)

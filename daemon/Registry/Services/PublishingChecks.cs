@@ -15,7 +15,8 @@ internal sealed class PublishingChecks
     // The objects of the transaction, which take the place of their stored versions.
     private readonly Snapshot _changed;
 
-    private PublishingChecks(Snapshot stored, Action<Snapshot.Builder> put) => (_stored, _changed) = (stored, Snapshot.Empty.Edited(0, put));
+    private PublishingChecks(Snapshot stored, Action<Snapshot.Builder> put) =>
+        (_stored, _changed) = (stored, Snapshot.Empty.Edited(0, put));
 
     /// <param name="services">Those of a transaction whose ports change, as they will be.</param>
     /// <exception cref="RegistryException">Names the port.</exception>

@@ -9,7 +9,8 @@ namespace OverlayNet.Daemon.Registry;
 internal static class ServedNames
 {
     /// <summary>The service that a name belongs to.</summary>
-    public static Service? OwnerOf(Snapshot snapshot, Network network, string name) => snapshot.ServicesCalled(network, name).FirstOrDefault();
+    public static Service? OwnerOf(Snapshot snapshot, Network network, string name) =>
+        snapshot.ServicesCalled(network, name).FirstOrDefault();
 
     /// <summary>Refuses an endpoint that would answer in the place of a service it is no member of; the guards keep it so until it is
     /// written.</summary>

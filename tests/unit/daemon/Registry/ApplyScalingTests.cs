@@ -1,0 +1,101 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+
+namespace OverlayNet.UnitTests.Daemon.Registry;
+
+/// <summary>Work is counted in allocated bytes. A copy of the registry makes its changes on the caller's thread.</summary>
+public sealed class ApplyScalingTests
+{
+    // The objects for a number and a version of the file. In version 1, many want what the next one has in version 0.
+    private static readonly Dictionary<string, Func<int, int, WantedObject[]>> Shapes = new()
+    {
+        ["services"] = (i, v) => [Of(Service(i, v))],
+        ["published ports"] = (i, v) => [Of(Service(i, v) with { Ports = [i == 0 ? "100-199:100-199" : $"{10000 + i + v}:80"] })],
+        ["one port on many addresses"] = (i, v) => [Of(Service(i, v) with { Ports = [$"198.18.{Host(i + v)}:80:80"] })],
+        ["swapped ports"] = (i, v) => [Of(Service(i, v) with { Ports = [$"{10000 + (i ^ v)}:80"] })],
+        ["aliases"] = (i, v) => [Of(Service(i, v) with { Aliases = [$"alias{i + v}"] })],
+        ["fixed service VIPs"] = (i, v) => [Of(Service(i, v) with { Vip = $"10.64.{Host(i + v)}" })],
+        ["merged"] = (i, v) => [Of(Service(i, v) with { Backends = [$"198.18.{Host(i + v)}:80"] })],
+        ["networks with external backends"] = (i, v) =>
+        [
+            new() { Network = new() { Name = $"net{i}", Labels = Version(v) } },
+            Of(Service(i, v) with { Network = $"net{i}", Backends = [$"198.18.{Host(i + v)}:80"] }),
+        ],
+        ["floating VIPs"] = (i, v) =>
+            [Of(Service(i, v)), new() { Vip = Vip(i, v) with { Service = $"s{i}", Network = "big", Ports = ["80"] } }],
+        ["a renamed sync group"] = (i, v) => [new() { Vip = Vip(i, v) with { Name = $"vip{i}-{v}", SyncGroup = "all" } }],
+    };
+
+    public static TheoryData<string> ShapeNames { get; } = [.. Shapes.Keys];
+
+    [Theory]
+    [MemberData(nameof(ShapeNames))]
+    public async Task Ten_times_the_objects_take_at_most_fifteen_times_the_work(string shape)
+    {
+        await using var fixture = await RegistryFixture.StartAsync(nodes: 0);
+        // The first run pays for initialization.
+        await MeasureAsync(fixture.Registry.Copy(), shape, 4);
+        var small = await MeasureAsync(fixture.Registry.Copy(), shape, 100);
+        var large = await MeasureAsync(fixture.Registry.Copy(), shape, 1000);
+        Assert.All(small, phase => Assert.InRange((double)large[phase.Key] / phase.Value, 5, 15));
+    }
+
+    private static async Task<Dictionary<string, long>> MeasureAsync(ClusterRegistry registry, string shape, int count)
+    {
+        var work = new Dictionary<string, long>();
+        await ApplyAsync("first", Request(0), count);
+        await ApplyAsync("unchanged", Request(0), 0);
+        await ApplyAsync("changed", Request(1), count);
+        Assert.True(Measure("export", () => WantedObjects.All(registry.Current)).Count > count);
+        await ApplyAsync("prune", new ApplyRequest { Set = "all", Prune = true }, count);
+        Assert.Empty(WantedObjects.All(registry.Current));
+        return work;
+
+        ApplyRequest Request(int version) => new()
+        {
+            Set = "all",
+            Prune = true,
+            Merge = shape == "merged" ? [.. Enumerable.Range(1, count)] : null,
+            Objects =
+            [
+                new() { Network = new() { Name = "big", Subnet = "10.64.0.0/16" } },
+                .. Enumerable.Range(0, count).SelectMany(i => Shapes[shape](i, version)),
+            ],
+        };
+
+        async Task ApplyAsync(string phase, ApplyRequest request, int minChanges)
+        {
+            var applying = Measure(phase, () => ClusterFileApplier.RunAsync(registry, request, "test", (_, _) => { }, default));
+            Assert.True(applying.IsCompleted);
+            var report = await applying;
+            Assert.Null(report.Stopped ?? report.Problems.FirstOrDefault()?.Error);
+            Assert.InRange(report.Changes.Count, minChanges, 3 * minChanges);
+        }
+
+        T Measure<T>(string phase, Func<T> action)
+        {
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            var result = action();
+            work[phase] = GC.GetAllocatedBytesForCurrentThread() - before;
+            return result;
+        }
+    }
+
+    private static string Host(int i) => $"{(i / 250) + 1}.{(i % 250) + 1}";
+
+    private static Dictionary<string, string> Version(int version) => new() { ["version"] = $"{version}" };
+
+    private static WantedObject Of(ServiceCreateRequest service) => new() { Service = service };
+
+    private static ServiceCreateRequest Service(int i, int version) =>
+        new() { Name = $"s{i}", Network = "big", Ports = ["80"], Labels = Version(version) };
+
+    private static VipCreateRequest Vip(int i, int version) => new()
+    {
+        Name = $"vip{i}",
+        Vrid = (i % 250) + 1,
+        Interface = $"eth{i / 250}",
+        Addresses = [$"198.19.{Host(i)}/16"],
+        Labels = Version(version),
+    };
+}
