@@ -42,8 +42,11 @@ internal sealed partial class PromisePeers : IPromisePeers, IAsyncDisposable
             return;
         _vips = vips;
         var port = DaemonOptions.HoldAllPort(_identity.Current.Membership.ApiPort);
-        var listener = WebHost.Build(_loggers, kestrel => kestrel.Listen(
-            _identity.Current.Membership.HostAddress, port, listen => listen.UseHttps(ClusterTls.CreateServer(_identity))));
+        var listener = WebHost.Build(_loggers, kestrel =>
+        {
+            kestrel.Limits.MaxRequestBodySize = RequestBody.MaxBytes;
+            kestrel.Listen(_identity.Current.Membership.HostAddress, port, listen => listen.UseHttps(ClusterTls.CreateServer(_identity)));
+        });
         listener.MapPost(Path, AnswerAsync);
         try
         {

@@ -26,8 +26,10 @@ public static class RequestBody
     {
         if (request.HttpContext.Features.Get<KeptBody>() is { } kept)
             return kept.Bytes;
-        // Kestrel's own limit would be told in its words; a client that is still sending what is below that gets to hear ours.
-        if (request.ContentLength > request.HttpContext.Features.Get<IHttpMaxRequestBodySizeFeature>()?.MaxRequestBodySize)
+        // At its own limit Kestrel closes the connection, and a client that is still sending never reads the refusal.
+        if (request.HttpContext.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } kestrel)
+            kestrel.MaxRequestBodySize = null;
+        if (request.ContentLength > most)
             throw TooLarge();
         using var body = new MemoryStream();
         var buffer = new byte[8192];
@@ -42,7 +44,8 @@ public static class RequestBody
         return kept.Bytes;
 
         RegistryException TooLarge() => new(StatusCodes.Status413PayloadTooLarge,
-            Error("body-too-large", "body", $"the request exceeds the limit of {most} bytes", "send a smaller request"));
+            Error("body-too-large", "body", $"the request exceeds the limit of {most} bytes ({most >> 20} MiB)",
+                "split it into smaller requests; see docs/sizing.md for all limits"));
     }
 
     /// <summary>For a change that takes no body: options sent in one, as by <c>curl -d dry-run=true</c>, must not be ignored.</summary>

@@ -24,6 +24,8 @@ internal sealed class DaemonUnreachable(string socket, string reason) : Exceptio
 /// <summary>The daemon's HTTP API over its unix socket, on this host or through ssh.</summary>
 internal sealed class ApiClient : IDisposable
 {
+    private const int LargeBodyBytes = 1 << 20;
+
     // Longer than any request of ours takes: a hung daemon must not hang its clients for good.
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
     private readonly HttpClient _http;
@@ -142,6 +144,8 @@ internal sealed class ApiClient : IDisposable
         if (body is not null)
         {
             request.Content = JsonBody.Of(body);
+            // The daemon can then refuse a body that is too large before it is sent.
+            request.Headers.ExpectContinue = body.Length > LargeBodyBytes;
         }
         HttpResponseMessage response;
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(cancellation);

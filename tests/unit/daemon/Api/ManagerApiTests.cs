@@ -238,6 +238,35 @@ public sealed class ManagerApiTests
         Assert.Equal((HttpStatusCode.RequestEntityTooLarge, "body-too-large"), (status, error!.Code));
     }
 
+    [Theory]
+    [InlineData("/v1/networks", """{"name":"app"}""", 1, false)]
+    [InlineData("/v1/networks", """{"name":"app"}""", 1, true)]
+    [InlineData("/v1/apply", "{}", 16, false)]
+    [InlineData("/v1/apply", "{}", 16, true)]
+    public async Task ABodyIsTakenUpToItsLimitWhichTheRefusalNames(string path, string json, int limitMiB, bool isChunked)
+    {
+        await using var f = await ApiFixture.StartAsync();
+        foreach (var bytes in new[] { 32 << 20, (limitMiB << 20) + 1, limitMiB << 20 })
+        {
+            using var request = new HttpRequestMessage(HttpMethod.Post, path) { Content = new StringContent(json.PadRight(bytes)) };
+            request.Headers.TransferEncodingChunked = isChunked;
+            using var response = await f.Local.SendAsync(request);
+            var isTooLarge = bytes > limitMiB << 20;
+            Assert.True(isTooLarge ? response.StatusCode == HttpStatusCode.RequestEntityTooLarge : response.IsSuccessStatusCode);
+            Assert.Equal(isTooLarge, (await response.Content.ReadAsStringAsync()).Contains($"({limitMiB} MiB)", StringComparison.Ordinal));
+        }
+    }
+
+    [Fact]
+    public async Task TheCliReportsABodyThatIsTooLargeAsBadInput()
+    {
+        await using var f = await ApiFixture.StartAsync();
+        using var api = new OverlayNet.Tools.Api.ApiClient(f.SocketPath);
+        var failure = await Assert.ThrowsAsync<OverlayNet.Tools.Output.CommandFailure>(
+            () => api.PostAsync("/v1/apply", new ApplyRequest { Set = new string('x', 32 << 20) }, Default.ApplyRequest, default));
+        Assert.Equal((2, "body-too-large"), (failure.ExitCode, failure.Code));
+    }
+
     [Fact]
     public async Task TheOpenApiDocumentListsEveryMappedRoute()
     {
