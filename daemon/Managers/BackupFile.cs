@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OverlayNet.Contracts;
@@ -38,7 +37,7 @@ internal sealed partial class BackupJson : JsonSerializerContext;
 /// <remarks>It holds the CA's key, as the registry does: mode 0600.</remarks>
 public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
 {
-    private const string FormatName = "overlaynet-registry-1";
+    internal const string FormatFamily = "overlaynet-registry-", FormatName = "overlaynet-registry-1";
 
     /// <summary>Writes a file as a whole: there is either all of it or none.</summary>
     public void Save(string path) => WholeFile.Replace(path, Write);
@@ -61,67 +60,39 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
     }
 
     /// <exception cref="InvalidDataException">Not a backup, cut off, or changed since it was written.</exception>
-    public static BackupFile Load(string path)
-    {
-        try
-        {
-            using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-            BackupHeader? header = null;
-            var content = new List<Put>();
-            string? last = null;
-            foreach (var line in File.ReadLines(path).Where(line => !string.IsNullOrWhiteSpace(line)))
-            {
-                if (last is not null)
-                {
-                    digest.AppendData(Encoding.UTF8.GetBytes(last + "\n"));
-                    if (header is null)
-                        header = JsonSerializer.Deserialize(last, BackupJson.Default.BackupHeader);
-                    else if (JsonSerializer.Deserialize(last, BackupJson.Default.BackupEntry) is { } entry)
-                        content.Add(new Put(entry.Key, entry.Value));
-                }
-                last = line;
-            }
-            var trailer = last is null ? null : JsonSerializer.Deserialize(last, BackupJson.Default.BackupTrailer);
-            if (header?.Format != FormatName || trailer is null)
-                throw new InvalidDataException($"{path} is not an OverlayNet backup, or is truncated");
-            if (trailer.Keys != content.Count || trailer.Sha256 != Convert.ToHexStringLower(digest.GetHashAndReset()))
-                throw new InvalidDataException($"{path} is corrupt: its checksum does not match");
-            return new BackupFile(header, content);
-        }
-        catch (Exception e) when (e is JsonException or FormatException)
-        {
-            throw new InvalidDataException($"{path} cannot be read as a backup: the file is truncated, damaged or of another kind", e);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            var reason = Directory.Exists(path) ? "the path is a directory" : e.Reason();
-            throw new InvalidDataException($"{path} cannot be read as a backup: {reason}", e);
-        }
-    }
+    public static BackupFile Load(string path) => Read(path, reader => reader.Read());
 
-    public static bool IsIntact(string path)
+    public static bool IsIntact(string path) => TryRead(path, reader => reader.Verify()) is not null;
+
+    /// <summary>Reads the first line alone; null if that fails.</summary>
+    public static BackupHeader? HeaderOf(string path) => TryRead(path, reader => reader.ReadHeader());
+
+    private static BackupHeader? TryRead(string path, Func<BackupReader, BackupHeader> read)
     {
         try
         {
-            Load(path);
-            return true;
+            return Read(path, read);
         }
         catch (InvalidDataException)
         {
-            return false;
+            return null;
         }
     }
 
-    /// <summary>Reads the first line alone; null if that fails.</summary>
-    public static BackupHeader? HeaderOf(string path)
+    private static T Read<T>(string path, Func<BackupReader, T> read)
     {
         try
         {
-            return JsonSerializer.Deserialize(File.ReadLines(path).FirstOrDefault() ?? "", BackupJson.Default.BackupHeader);
+            // Opening a pipe waits for a writer, and a pipe cannot be verified before it is kept.
+            if (Path.Exists(path) && Descriptor.RegularFileLength(path) is null)
+                throw new InvalidDataException($"{path} cannot be read as a backup: " +
+                    (Directory.Exists(path) ? "the path is a directory" : "the path does not lead to a regular file"));
+            using var file = File.OpenRead(path);
+            return read(new BackupReader(file, path));
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            return null;
+            throw new InvalidDataException($"{path} cannot be read as a backup: {e.Reason()}", e);
         }
     }
 

@@ -244,7 +244,7 @@ internal sealed partial class ManagerPart
             var backup = BackupFile.Load(path);
             return (backup, backup.Try());
         }
-        catch (InvalidDataException e)
+        catch (Exception e) when (e is InvalidDataException or RegistryStoreException)
         {
             throw Refuse.Invalid("invalid-backup", "file", path, e.Message, "choose a file that 'overlaynet backup' wrote");
         }

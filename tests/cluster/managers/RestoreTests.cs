@@ -9,6 +9,46 @@ namespace OverlayNet.ClusterTests.Managers;
 public sealed class RestoreTests
 {
     [Fact]
+    public void A_wrong_file_is_refused_with_its_cause_and_a_copy_saved_on_Windows_is_restored()
+    {
+        using var world = OneManager(workers: 0);
+        var (manager, outsider, folder) = (world.Nodes[0], world.Cluster.AddNode(), world.Cluster.Directory);
+        outsider.Start();
+        manager.Cli("backup", "--output", $"{folder}/backup");
+        manager.Cli("network", "create", "later");
+        var lines = File.ReadAllLines($"{folder}/backup");
+        File.WriteAllLines($"{folder}/cut", lines[..3]);
+        File.WriteAllLines($"{folder}/endless", lines[..1]);
+        foreach (var name in new[] { "endless", "image" })
+        {
+            using var sparse = File.OpenWrite($"{folder}/{name}");
+            sparse.SetLength(8L << 30);
+        }
+        (string Path, string Message)[] wrong =
+        [
+            ($"{folder}/image", "image:1: the file is not an OverlayNet backup"),
+            ($"{folder}/endless", "endless:2: the backup is damaged: the line is longer than the limit of 32 MiB"),
+            ($"{folder}/cut", "cut:3: the backup is truncated"),
+            ("/dev/zero", "regular file"),
+            ("/dev/stdin", "not standard input"),
+        ];
+
+        foreach (var (path, message) in wrong)
+        {
+            Assert.All([manager.TryCli("restore", "--force", path), outsider.TryCli("restore", "--dry-run", path)], refused =>
+            {
+                Assert.Equal(2, refused.Code);
+                Assert.Contains(message, refused.Error, StringComparison.Ordinal);
+            });
+        }
+
+        Assert.Equal(2, manager.TryCli("backup", "--output", "-").Code);
+        File.WriteAllText($"{folder}/windows", string.Join("\r\n", lines), System.Text.Encoding.Unicode);
+        Assert.Equal(["- network later is not in the backup, and is removed"],
+            Changes(manager.Cli("restore", "--force", $"{folder}/windows")));
+    }
+
+    [Fact]
     public void A_dry_run_lists_what_the_restore_does_and_no_revocation_is_undone()
     {
         using var world = OneManager(workers: 1);

@@ -22,7 +22,7 @@ internal static class RecoveryCommands
             "backup", "backup --output /root/registry.backup") { file };
         shell.Action(command, async (parsed, api, cancellation) =>
             Print(shell, parsed, await api.Patiently().PostAsync(
-                $"/v1/backup{Text.Query(("file", parsed.GetValue(file) is { } path ? Path.GetFullPath(path) : null))}", cancellation)));
+                $"/v1/backup{Text.Query(("file", parsed.GetValue(file) is { } path ? PathForDaemon(path) : null))}", cancellation)));
         return command;
     }
 
@@ -48,7 +48,7 @@ internal static class RecoveryCommands
         shell.Action(command, async (parsed, api, cancellation) =>
             Print(shell, parsed, await api.Patiently().PostAsync("/v1/restore", new RestoreRequest
             {
-                File = Path.GetFullPath(parsed.GetValue(file)!),
+                File = PathForDaemon(parsed.GetValue(file)!),
                 Force = parsed.GetValue(force),
                 DryRun = parsed.GetValue(dryRun),
                 Address = parsed.GetValue(address) is { } given ? IPAddress.Parse(given) : null,
@@ -73,6 +73,15 @@ internal static class RecoveryCommands
                 new RecoverRequest { Destroyed = parsed.GetValue(destroyed) ?? [] }, ManagersJson.Default.RecoverRequest, cancellation)));
         return command;
     }
+
+    /// <summary>The daemon opens the file, and would take these paths for its own standard streams.</summary>
+    private static string PathForDaemon(string path) =>
+        path is "" or "-" || Path.GetFullPath(path).Split('/') is [_, "dev", "stdin" or "stdout" or "stderr" or "fd", ..]
+            or [_, "proc", "self", ..]
+            ? throw new CommandFailure(ExitCodes.BadInput,
+                $"file '{path}': a backup must be a regular file, not standard input, standard output or a pipe",
+                "give the path of a file on this host, such as /root/registry.backup")
+            : Path.GetFullPath(path);
 
     private static void Print(Shell shell, ParseResult parsed, byte[] body, bool isDryRun = false)
     {
