@@ -24,8 +24,7 @@ internal static class ApplyRoutes
     private static async Task ApplyAsync(ApiCall call)
     {
         var request = await call.BodyAsync(Default.ApplyRequest, strict: true, Most);
-        var report = await ClusterFileApplier.RunAsync(call.Registry, request, call.By,
-            (ports, before) => PortCheck.RefuseHeld(call, ports, before), call.Aborted);
+        var report = await ClusterFileApplier.RunAsync(call.Registry, request, call.By, new PortCheck(call).RefuseHeld, call.Aborted);
         var switched = report.Changes
             .Where(change => change is { Done: true, Before.Network.Encrypted: not true, After.Network.Encrypted: true })
             .Select(change => change.Name).ToHashSet();

@@ -178,7 +178,7 @@ internal static class ManagerRoutes
     {
         var request = await call.BodyAsync(Default.ServiceCreateRequest, strict: true);
         await FederationRoutes.RefreshAsync(call, request.Import, request.Failover);
-        PortCheck.RefuseHeld(call, PortSpecs.Parse(request.Ports, request.PublishMode ?? default), []);
+        new PortCheck(call).RefuseHeld(PortSpecs.Parse(request.Ports, request.PublishMode ?? default), []);
         var written = await call.Registry.Services.CreateAsync(request, call.By, call.Aborted);
         await call.AnswerAsync(written, Default.Service, StatusCodes.Status201Created);
     }
@@ -190,7 +190,7 @@ internal static class ManagerRoutes
         if (request.Ports is not null)
         {
             var before = FindService(call).Ports;
-            PortCheck.RefuseHeld(call, PortSpecs.Parse(request.Ports, before.FirstOrDefault()?.Mode ?? PublishMode.Ingress), before);
+            new PortCheck(call).RefuseHeld(PortSpecs.Parse(request.Ports, before.FirstOrDefault()?.Mode ?? PublishMode.Ingress), before);
         }
         await call.AnswerAsync(
             await call.Registry.Services.UpdateAsync(call.Route("ref"), call.Query("network"), request, call.By, call.Aborted),

@@ -10,11 +10,13 @@ namespace OverlayNet.Daemon.Api;
 /// Refuses to publish a port that a process of this host holds, and names it. The registry knows only what services hold; other nodes
 /// find out when they apply (<see cref="PublishedPorts"/>), leave the port to its owner and say so in their status.
 /// </summary>
-internal static class PortCheck
+internal sealed class PortCheck(ApiCall call)
 {
+    private readonly Func<PortRange, PortHolder?>? _holderOf = call.Manager.NewPortHolderFinder?.Invoke();
+
     /// <param name="before">Ports that the service has published already: those are its own.</param>
     /// <exception cref="RegistryException">409: a port is held.</exception>
-    public static void RefuseHeld(ApiCall call, IReadOnlyList<ServicePort> ports, IReadOnlyList<ServicePort> before)
+    public void RefuseHeld(IReadOnlyList<ServicePort> ports, IReadOnlyList<ServicePort> before)
     {
         var own = before.Select(port => (port.Protocol, port.Published, port.Count, port.On)).ToHashSet();
         foreach (var port in ports)
@@ -23,7 +25,7 @@ internal static class PortCheck
             if (port.Published == 0 || port.Mode == PublishMode.Host || own.Contains((port.Protocol, port.Published, port.Count, port.On)))
                 continue;
             var protocol = port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp;
-            if (call.Manager.PortHolder?.Invoke(new PortRange(protocol, port.On, (ushort)port.Published, port.Count)) is { } holder)
+            if (_holderOf?.Invoke(new PortRange(protocol, port.On, (ushort)port.Published, port.Count)) is { } holder)
                 throw Refuse.Conflict("port-held", "ports", port.Mapping(), $"on this manager, {holder}",
                     "publish another port or only one address (--port ADDRESS:PUB:TARGET), or stop the process that uses the port");
         }

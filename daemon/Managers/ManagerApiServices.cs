@@ -17,8 +17,8 @@ public sealed record ManagerApiServices(ClusterRegistry? Registry, ClusterSecret
     /// ask.</summary>
     public Func<string, IReadOnlyList<RealServerStatistics>>? Flows { get; init; }
 
-    /// <summary>Who holds one of some ports of this host; null: not looked at.</summary>
-    public Func<PortRange, PortHolder?>? PortHolder { get; init; }
+    /// <summary>Tells one request who holds ports of this host; null: not looked at.</summary>
+    public Func<Func<PortRange, PortHolder?>?>? NewPortHolderFinder { get; init; }
 
     /// <summary>Null on a worker.</summary>
     internal HealthDesk? Desk { get; init; }

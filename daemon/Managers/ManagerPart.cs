@@ -307,8 +307,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 HealthViews = desk,
                 PeerRoutes = () => _agent.PeerProber.Ways,
                 Flows = _agent.Plane.ReadFlows,
-                PortHolder = ports => _agent.IsWitness ? null
-                    : HostSockets.HolderOnThisHost(ports, NodeResolver.Reserved(_options.ResolverAddresses)),
+                NewPortHolderFinder = () => _agent.IsWitness ? null
+                    : HostSockets.HolderFinder(NodeResolver.Reserved(_options.ResolverAddresses)),
                 Time = _time,
                 Logger = logger,
             });

@@ -26,7 +26,7 @@ public sealed partial class SnapshotFollower(
     private static readonly TimeSpan SaveDelay = TimeSpan.FromMilliseconds(200);
 
     // The whole is written each time: a large registry that changes often must not keep the processor busy with that. 5 s at 50,000.
-    private static readonly TimeSpan SaveDelayPerEndpoint = TimeSpan.FromMilliseconds(0.1);
+    private static readonly TimeSpan SaveDelayPerObject = TimeSpan.FromMilliseconds(0.1);
     private readonly Lock _gate = new();
     private readonly Lock _saving = new();
 
@@ -340,7 +340,8 @@ public sealed partial class SnapshotFollower(
                         Log.SaveFailed(logger, snapshot.Revision, e.Reason());
                     isFailing = true;
                 }
-                await Task.Delay(SaveDelay + (SaveDelayPerEndpoint * snapshot.Endpoints.Count), time, cancellation)
+                var objects = snapshot.Endpoints.Count + snapshot.Services.Count + snapshot.Networks.Count + snapshot.Vips.Count;
+                await Task.Delay(SaveDelay + (SaveDelayPerObject * objects), time, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 continue;
             }

@@ -42,16 +42,23 @@ internal readonly record struct Listener(byte Protocol, IPAddress Address, ushor
 /// <param name="reserved">See <see cref="IngressHost.Reserved"/>.</param>
 public sealed class HostSockets(NetworkNamespace host, IReadOnlyList<IPEndPoint> reserved)
 {
-    private readonly Dictionary<byte, List<Listener>> _listeners = [];
+    private Dictionary<byte, List<Listener>> Listeners { get; init; } = [];
 
     internal HashSet<IPAddress> Addresses => field ??= ReadAddresses();
 
     /// <summary>The process that has one of the ports; null: none has, or they are for addresses that this host does not have.</summary>
-    public static PortHolder? HolderOnThisHost(PortRange ports, IReadOnlyList<IPEndPoint> reserved)
+    public static PortHolder? HolderOnThisHost(PortRange ports, IReadOnlyList<IPEndPoint> reserved) => HolderFinder(reserved)(ports);
+
+    /// <summary><see cref="HolderOnThisHost"/> for many ports. The sockets are read once, because that takes milliseconds.</summary>
+    public static Func<PortRange, PortHolder?> HolderFinder(IReadOnlyList<IPEndPoint> reserved)
     {
-        using var host = NetworkNamespace.OpenHost();
-        var sockets = new HostSockets(host, reserved);
-        return sockets.Holding(ports).Take(1).Where(_ => sockets.HasAddressFor(ports)).Select(PortHolder.Of).FirstOrDefault();
+        var listeners = new Dictionary<byte, List<Listener>>();
+        return ports =>
+        {
+            using var host = NetworkNamespace.OpenHost();
+            var sockets = new HostSockets(host, reserved) { Listeners = listeners };
+            return sockets.Holding(ports).Take(1).Where(_ => sockets.HasAddressFor(ports)).Select(PortHolder.Of).FirstOrDefault();
+        };
     }
 
     /// <summary>The addresses on which a port of this host has a listening socket.</summary>
@@ -64,8 +71,8 @@ public sealed class HostSockets(NetworkNamespace host, IReadOnlyList<IPEndPoint>
 
     internal IEnumerable<Listener> Holding(PortRange ports)
     {
-        if (!_listeners.TryGetValue(ports.Protocol, out var listeners))
-            _listeners[ports.Protocol] = listeners = host.Run(() => ReadListeners(ports.Protocol));
+        if (!Listeners.TryGetValue(ports.Protocol, out var listeners))
+            Listeners[ports.Protocol] = listeners = host.Run(() => ReadListeners(ports.Protocol));
         return listeners.Where(listener => listener.IsIn(ports));
     }
 

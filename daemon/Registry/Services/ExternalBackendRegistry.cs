@@ -17,8 +17,7 @@ public sealed class ExternalBackendRegistry(RegistryCore core)
             draft =>
             {
                 var changed = new List<string>();
-                foreach (var service in draft.Snapshot.Services.Values.Where(
-                    service => service.Backends.Any(backend => backend.Host == host)))
+                foreach (var service in draft.Snapshot.ServicesWithBackend(host))
                 {
                     var network = draft.Snapshot.Networks[service.NetworkId];
                     // What no client of the network could ask for would only fail its checks.

@@ -21,6 +21,7 @@ internal static class SnapshotQueries
         ServicePorts = new(Kinds.Service, one => one.Ports.SelectMany(KeysOf)),
         ServiceRanges = new(Kinds.Service, one => one.Ports.Any(port => port is { Published: not 0, Further: > 0 }) ? [one.NetworkId] : []),
         ServiceServers = new(Kinds.Service, one => one.Backends.SelectMany(backend => backend.Servers, (_, own) => KeyOf(own.Address))),
+        ServiceHosts = new(Kinds.Service, one => one.Backends.Select(backend => backend.Host)),
         ServiceExports = new(Kinds.Service, one => one.Peering?.ExportedTo ?? []),
         ServiceRemotes = new(Kinds.Service, one => (one.Peering?.Remotes ?? []).Select(to => $"{one.NetworkId}/{to.Peer}:{to.Export}"));
 
@@ -66,6 +67,8 @@ internal static class SnapshotQueries
     /// <param name="remote">PEER:NETWORK/SERVICE.</param>
     public static IEnumerable<Service> ServicesUsing(this Snapshot snapshot, Network network, string remote) =>
         ServiceRemotes.Exactly(snapshot, $"{network.Id}/{remote}");
+
+    public static IEnumerable<Service> ServicesWithBackend(this Snapshot snapshot, string host) => ServiceHosts.Exactly(snapshot, host);
 
     public static Backend? ExternalIn(this Snapshot snapshot, IPNetwork subnet) => ServiceServers.Overlapping(snapshot, KeyOf(subnet))
         .SelectMany(service => snapshot.ExternalsOf(service.Id)).FirstOrDefault(server => subnet.Contains(server.Address!));

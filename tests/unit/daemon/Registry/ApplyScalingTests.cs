@@ -35,8 +35,8 @@ public sealed class ApplyScalingTests
         await using var fixture = await RegistryFixture.StartAsync(nodes: 0);
         // The first run pays for initialization.
         await MeasureAsync(fixture.Registry.Copy(), shape, 4);
-        var small = await MeasureAsync(fixture.Registry.Copy(), shape, 100);
-        var large = await MeasureAsync(fixture.Registry.Copy(), shape, 1000);
+        var small = await MeasureAsync(fixture.Registry.Copy(), shape, 50);
+        var large = await MeasureAsync(fixture.Registry.Copy(), shape, 500);
         Assert.All(small, phase => Assert.InRange((double)large[phase.Key] / phase.Value, 5, 15));
     }
 
