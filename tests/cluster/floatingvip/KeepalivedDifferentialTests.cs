@@ -154,7 +154,10 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
             var watch = index > 0 && owner == scenario.Owners[index - 1] ? Watch : TimeSpan.Zero;
             Wait.Until($"after '{happening}', {owner} owns the address and the notify calls agree",
                 () => since.Elapsed >= watch && State(theirA, theirB) is var theirs
-                    && theirs.StartsWith($"owner {owner}\n", StringComparison.Ordinal) && theirs == Ours(),
+                    && theirs.StartsWith($"owner {owner}\n", StringComparison.Ordinal) && theirs == Ours()
+                    // The owner has the address before its script has run, and the next event's script could overtake that one.
+                    && new[] { theirA, theirB }.Where(host => host.HasAddress).All(host =>
+                        host.Calls.LastOrDefault(call => call.StartsWith("all|INSTANCE|VI_1|"))?.Contains("|MASTER|") == true),
                 Patience, () => $"keepalived: {State(theirA, theirB)}\n\nOverlayNet: {State(ourA, ourB)}\n\n{theirA.Log}\n\n{ourA.Log}");
         }
         Assert.Contains(ourA.Calls, call => call.StartsWith("all|INSTANCE|VI_1|STOP|", StringComparison.Ordinal));
