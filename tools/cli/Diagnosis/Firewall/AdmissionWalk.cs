@@ -52,7 +52,7 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
     {
         if (_walked.TryGetValue(chain, out var ends))
             return ends;
-        foreach (var rule in chain.Rules.Where(rule => !rule.IsOurs))
+        foreach (var rule in ServerRules.For(chain, probe))
         {
             var result = Evaluate(chain, rule, depth);
             ends |= result & ~Ends.NextRule;

@@ -93,21 +93,25 @@ internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
     private bool? Holds(Ruleset.Rule rule, JsonElement left, JsonElement right)
     {
         if (right.ValueKind == JsonValueKind.String && right.GetString()!.StartsWith('@'))
-            return Set(rule, right.GetString()![1..]) is { } elements ? Holds(rule, left, elements) : null;
+            return Set(rule, right.GetString()![1..]) is { } elements ? Holds(left, elements) : null;
+        return Holds(left, right);
+    }
+
+    private bool? Holds(JsonElement left, JsonElement right)
+    {
         if (right.ValueKind == JsonValueKind.Array)
-            return right.EnumerateArray().Select(one => Holds(rule, left, one)).Aggregate((bool?)false, Or);
+            return right.EnumerateArray().Select(one => Holds(left, one)).Aggregate((bool?)false, Or);
         if (right.ValueKind == JsonValueKind.Object)
         {
             var part = right.EnumerateObject().First();
             // With a time-out, a counter or a comment an element is an object of its own.
             if (part.Name == "elem" && part.Value.ValueKind == JsonValueKind.Object && part.Value.TryGetProperty("val", out var bare))
-                return Holds(rule, left, bare);
+                return Holds(left, bare);
             if (part.Name == "set")
-                return Holds(rule, left, part.Value);
+                return Holds(left, part.Value);
             if (part.Name == "concat" && left.ValueKind == JsonValueKind.Object
                 && left.TryGetProperty("concat", out var fields) && fields.GetArrayLength() == part.Value.GetArrayLength())
-                return fields.EnumerateArray().Zip(part.Value.EnumerateArray(), (field, value) => Holds(rule, field, value))
-                    .Aggregate((bool?)true, And);
+                return fields.EnumerateArray().Zip(part.Value.EnumerateArray(), Holds).Aggregate((bool?)true, And);
         }
         Comparisons++;
         if (Value(left) is not { } has)

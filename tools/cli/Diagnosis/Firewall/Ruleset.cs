@@ -10,6 +10,10 @@ internal sealed class Ruleset
 {
     private readonly List<Chain> _chains = [];
 
+    // Positions in _chains.
+    private readonly Dictionary<(string Family, string Table, string Name, bool Legacy), int> _byName = [];
+    private readonly List<int> _hooked = [];
+
     // Named sets and maps; a map's elements are pairs.
     private readonly Dictionary<(string Family, string Table, string Name), JsonElement> _sets = [];
     private readonly HashSet<(string Family, string Table, string Name)> _dynamic = [];
@@ -27,13 +31,13 @@ internal sealed class Ruleset
         {
             if (item.TryGetProperty("chain", out var chain))
             {
-                ruleset._chains.Add(new Chain(
+                ruleset.Add(new Chain(
                     Text(chain, "family"), Text(chain, "table"), Text(chain, "name"), chain.TryGetProperty("hook", out var hook)
                         ? hook.GetString()
                         : null,
                     chain.TryGetProperty("prio", out var priority) && priority.TryGetInt32(out var number) ? number : 0,
                     chain.TryGetProperty("policy", out var policy) && policy.GetString() == "drop", [])
-                { Devices = chain.TryGetProperty("dev", out var device) ? Names(device) : [] });
+                { Devices = chain.TryGetProperty("dev", out var device) ? Names(device) : [] }, []);
             }
             else if ((item.TryGetProperty("set", out var set) || item.TryGetProperty("map", out set))
                 && set.TryGetProperty("name", out var name))
@@ -60,8 +64,7 @@ internal sealed class Ruleset
             }
         }
         foreach (var rule in rules)
-            ruleset._chains.FirstOrDefault(
-                chain => chain.Family == rule.Family && chain.Table == rule.Table && chain.Name == rule.Chain)?.Rules.Add(rule);
+            ruleset.Find(rule.Family, rule.Table, rule.Chain, legacy: false)?.Rules.Add(rule);
         return ruleset;
     }
 
@@ -126,10 +129,12 @@ internal sealed class Ruleset
         && chain.Hook == hook && !chain.Name.Equals(hook.ToUpperInvariant(), StringComparison.Ordinal) && FrontendOf(chain) is null
         && !IsOurTable(chain.Table));
 
-    /// <summary>Adds a chain of the older tables.</summary>
     public void Add(Chain chain, IEnumerable<Rule> rules)
     {
         chain.Rules.AddRange(rules);
+        _byName.TryAdd((chain.Family, chain.Table, chain.Name, chain.Legacy), _chains.Count);
+        if (chain.Hook is not null)
+            _hooked.Add(_chains.Count);
         _chains.Add(chain);
     }
 
@@ -187,7 +192,7 @@ internal sealed class Ruleset
         Launcher.Run(Tool.Nft, arguments) is { ExitCode: 0 } result ? result.Output : null;
 
     /// <summary>Base chains of a hook that a packet passes, in the order it passes them.</summary>
-    public IEnumerable<Chain> Hooked(string hook, FilteredPacket packet) => _chains
+    public IEnumerable<Chain> Hooked(string hook, FilteredPacket packet) => _hooked.Select(at => _chains[at])
         .Where(chain => chain.Hook == hook && (hook is "ingress" or "egress"
             // These belong to an interface, in family netdev or inet.
             ? chain.Devices.Contains((hook == "ingress" ? packet.Input : packet.Output) ?? "")
@@ -210,7 +215,7 @@ internal sealed class Ruleset
     public Chain? Find(Chain from, string name) => Find(from.Family, from.Table, name, from.Legacy);
 
     public Chain? Find(string family, string table, string name, bool legacy) =>
-        _chains.Find(chain => chain.Family == family && chain.Table == table && chain.Name == name && chain.Legacy == legacy);
+        _byName.TryGetValue((family, table, name, legacy), out var at) ? _chains[at] : null;
 
     public IEnumerable<Rule> OperatorRules => _chains.Where(chain => !IsOurTable(chain.Table)).SelectMany(chain => chain.Rules);
 
