@@ -1,5 +1,5 @@
 using OverlayNet.Contracts;
-using YamlDotNet.RepresentationModel;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Daemon.Configuration;
 
@@ -28,14 +28,7 @@ public static class ConfigurationLoader
         file ??= environment.GetValueOrDefault(ConfigVariable) ?? DefaultFile;
         if (File.Exists(file))
         {
-            var lines = new Dictionary<string, long>();
-            foreach (var (key, value, line) in ReadYaml(file))
-            {
-                if (!lines.TryAdd(key, line))
-                    throw new ConfigurationException(
-                        $"{file}, line {line}: {key} is already set in line {lines[key]}; remove one of the two");
-                Set(options, given, key, value, $"{file}, line {line}: {key}");
-            }
+            ReadFile(new ConfigurationFile(file), options, given);
         }
         else if (named)
         {
@@ -83,7 +76,8 @@ public static class ConfigurationLoader
         }
         catch (FormatException e)
         {
-            throw new ConfigurationException($"{where}: {(option.IsSecret ? "the value" : $"'{value}'")} is not valid: {e.Message}");
+            throw new ConfigurationException(
+                $"{where}: {(option.IsSecret ? "the value" : $"'{Problem.Shorten(value)}'")} is not valid: {e.Message}");
         }
     }
 
@@ -110,52 +104,18 @@ public static class ConfigurationLoader
         return flags;
     }
 
-    private static List<(string Key, string Value, long Line)> ReadYaml(string file)
+    private static void ReadFile(ConfigurationFile file, DaemonOptions options, Dictionary<string, string> given)
     {
-        var stream = new YamlStream();
-        try
+        foreach (var (key, value, place) in file.Settings())
         {
-            using var reader = File.OpenText(file);
-            stream.Load(reader);
-        }
-        catch (YamlDotNet.Core.YamlException e)
-        {
-            throw new ConfigurationException($"{file}, line {e.Start.Line}: {e.InnerException?.Message ?? e.Message}");
-        }
-        catch (InvalidOperationException)
-        {
-            // YamlDotNet throws this for some unclosed brackets.
-            throw new ConfigurationException($"{file}: the file is not valid YAML; check that every bracket is closed");
-        }
-        if (stream.Documents.Count > 1)
-            throw new ConfigurationException($"{file}, line {stream.Documents[1].RootNode.Start.Line}: " +
-                "a second YAML document begins here, but only one is allowed; remove the '---' line before it");
-        return stream.Documents.Count == 0 ? [] : [.. Flatten(file, stream.Documents[0].RootNode, "")];
-    }
-
-    private static IEnumerable<(string Key, string Value, long Line)> Flatten(string file, YamlNode node, string path)
-    {
-        switch (node)
-        {
-            case YamlMappingNode mapping:
-                foreach (var (key, value) in mapping.Children)
-                {
-                    foreach (var entry in Flatten(file, value, path.Length == 0 ? key.ToString() : $"{path}.{key}"))
-                        yield return entry;
-                }
-                break;
-            case YamlSequenceNode sequence:
-                yield return (path, string.Join(',', sequence.Children.Select(child => child.ToString())), sequence.Start.Line);
-                break;
-            case YamlScalarNode scalar when path.Length > 0:
-                yield return (path, scalar.Value ?? "", scalar.Start.Line);
-                break;
-            // A file of comments alone.
-            case YamlScalarNode { Value: null or "" }:
-                break;
-            default:
-                throw new ConfigurationException(
-                    $"{file}, line {node.Start.Line}: write each setting as a 'key: value' line, and indent the keys of a section");
+            try
+            {
+                Set(options, given, key, value, key);
+            }
+            catch (ConfigurationException e)
+            {
+                throw file.Refuse(place, e.Message);
+            }
         }
     }
 }

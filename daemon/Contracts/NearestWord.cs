@@ -3,9 +3,13 @@ namespace OverlayNet.Contracts;
 /// <summary>The known word that a mistyped one was meant to be.</summary>
 public static class NearestWord
 {
+    private const int MaxLength = 256;
+
     /// <returns>Null: none is near enough to be worth saying.</returns>
     public static string? Of(string word, IEnumerable<string> known)
     {
+        if (word.Length > MaxLength)
+            return null;
         var bare = Bare(word);
         var most = bare.Length switch { <= 2 => 0, <= 5 => 1, _ => 2 };
         // One or two letters are near to everything.

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
@@ -21,11 +22,11 @@ internal sealed class JoinTarget(JoinClusterRequest request, DaemonOptions optio
         try
         {
             return request.Token ?? options.JoinToken
-                ?? (File.Exists(options.JoinTokenFile) ? File.ReadAllText(options.JoinTokenFile).Trim() : null);
+                ?? (File.Exists(options.JoinTokenFile) ? TextFile.Read(options.JoinTokenFile, InputLimit.ConfigurationBytes).Trim() : null);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (InputException e)
         {
-            throw BadFile(e.Reason());
+            throw BadFile(e.Problem.Message);
         }
     }
 

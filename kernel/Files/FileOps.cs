@@ -50,6 +50,25 @@ public static class FileOps
     /// <exception cref="KernelException">There is no such path.</exception>
     public static ulong Inode(string path) => Libc.Status(path).Inode;
 
+    /// <summary>The same for all paths that lead to one file; null: it leads nowhere.</summary>
+    public static string? Identity(string path)
+    {
+        try
+        {
+            return Libc.Place(path).ToString();
+        }
+        catch (KernelException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>False for a directory, pipe or device. Symbolic links are followed.</summary>
+    public static bool IsRegular(string path) => Libc.IsRegularFile(path);
+
+    /// <summary>As the shell matches a file name: a wildcard does not match a leading dot (FNM_PERIOD).</summary>
+    public static bool NameMatches(string pattern, string name) => Libc.Fnmatch(pattern, name, flags: 4) == 0;
+
     /// <summary>Renames a file or directory within its directory, over an existing file, and waits until that is on disk.</summary>
     /// <exception cref="KernelException">What rename(2) or fsync(2) said.</exception>
     public static void Rename(string from, string to)

@@ -202,6 +202,14 @@ internal static unsafe partial class Libc
             : throw Failure(path);
     }
 
+    internal static bool IsRegularFile(string path)
+    {
+        // struct statx: stx_mode at 28. STATX_TYPE, S_IFMT and S_IFREG.
+        const int type = 1, typeMask = 0xf000, regular = 0x8000;
+        var status = stackalloc byte[256];
+        return Stat(path, type, status) && (*(ushort*)(status + 28) & typeMask) == regular;
+    }
+
     /// <summary>The user and group that own what a path leads to.</summary>
     /// <exception cref="KernelException">There is no such path.</exception>
     internal static (uint User, uint Group) Owner(string path)

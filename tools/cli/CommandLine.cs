@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Commands;
@@ -46,6 +47,11 @@ internal static class CommandLine
         {
             Complain(error, failure.Message, failure.Remedy);
             return failure.ExitCode;
+        }
+        catch (InputException failure)
+        {
+            Complain(error, failure.Message, failure.Problem.Remedy);
+            return ExitCodes.BadInput;
         }
         catch (DaemonUnreachable failure) when (failure.IsRemote)
         {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Output;
@@ -51,10 +52,11 @@ internal static class ApplyCommand
         {
             var sections = FileSection.All(parsed.RootCommandResult.Command);
             var described = new ClusterFile(sections);
-            var inputs = InputFiles.Read(parsed.GetValue(files)!, Endings);
+            var input = new InputReader();
+            var inputs = InputFiles.Read(input, parsed.GetValue(files)!, Endings);
             foreach (var (file, text) in inputs)
                 described.Read(file, text);
-            Refuse(parsed, described.Problems);
+            Refuse(parsed, input, described.Problems);
             var skipped = new SkippedClusterFiles(parsed.GetValue(files)!, inputs, Endings, sections, parsed.GetValue(prune));
             foreach (var folder in skipped.Folders(described.Set))
                 parsed.InvocationConfiguration.Error.WriteLine($"warning: subfolder {folder} is not read; to apply it, add -f {folder}");
@@ -70,17 +72,17 @@ internal static class ApplyCommand
                 Revision = parsed.GetValue(revision),
             };
             if (request.Prune && !skipped.IsEmpty)
-                request = await CheckRemovalsAsync(parsed, api, request, skipped, cancellation);
+                request = await CheckRemovalsAsync(parsed, api, request, input, skipped, cancellation);
             var body = await SendAsync(api, request, cancellation);
             var report = ApiClient.Parse(body, OverlayNetJson.Default.ApplyReport);
             var problems = report.Problems.Select(problem => problem.Object is { } place
                 && place < described.Objects.Count
                 ? new Problem(ClusterFile.PlaceOf(described.Objects[place], problem.Error), problem.Error.Message,
                     problem.Error.Remedy ?? "")
-                : new Problem(new Place("--prune", 0, 0), problem.Error.Message, problem.Error.Remedy ?? "")).ToList();
+                : new Problem(new Place("--prune"), problem.Error.Message, problem.Error.Remedy ?? "")).ToList();
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(parsed.InvocationConfiguration.Output, body);
-            Refuse(parsed, problems);
+            Refuse(parsed, input, problems);
             if (report.Stale == true)
                 parsed.InvocationConfiguration.Error.WriteLine("warning: the manager has no quorum, so this plan may be stale");
             var changes = report.Changes.Where(change => change.Done || request.DryRun);
@@ -94,10 +96,10 @@ internal static class ApplyCommand
     /// <summary>Asks for a dry run, and refuses if it removes what a skipped file describes.</summary>
     /// <returns>The request, bound to the revision that was checked.</returns>
     private static async Task<ApplyRequest> CheckRemovalsAsync(ParseResult parsed, ApiClient api, ApplyRequest request,
-        SkippedClusterFiles skipped, CancellationToken cancellation)
+        InputReader input, SkippedClusterFiles skipped, CancellationToken cancellation)
     {
         var plan = ApiClient.Parse(await SendAsync(api, request with { DryRun = true }, cancellation), OverlayNetJson.Default.ApplyReport);
-        Refuse(parsed, [.. skipped.Conflicts(request.Set, plan.Changes)]);
+        Refuse(parsed, input, [.. skipped.Conflicts(request.Set, plan.Changes)]);
         return request with { Revision = request.Revision ?? plan.Revision };
     }
 
@@ -118,13 +120,11 @@ internal static class ApplyCommand
         }
     }
 
-    private static void Refuse(ParseResult parsed, IReadOnlyList<Problem> problems)
+    private static void Refuse(ParseResult parsed, InputReader input, IReadOnlyList<Problem> problems)
     {
         if (problems.Count == 0)
             return;
-        foreach (var problem in problems)
-            parsed.InvocationConfiguration.Error.WriteLine(
-                problem.Place.Line == 0 ? $"{problem.Place.File}: {problem.Message}; {problem.Remedy}" : problem.ToString());
+        ProblemList.Write(parsed.InvocationConfiguration.Error, problems, input);
         throw new CommandFailure(ExitCodes.BadInput,
             $"nothing was changed: {Text.Number(problems.Count)} {(problems.Count == 1 ? "error" : "errors")} found",
             "fix the errors listed above and try again");

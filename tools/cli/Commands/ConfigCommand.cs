@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
@@ -26,7 +27,9 @@ internal static class ConfigCommand
         {
             var path = Path.GetFullPath(parsed.GetValue(file)!);
             // For the daemon, these name the pipe from this program.
-            var input = path is "/dev/stdin" or "/dev/fd/0" or "/proc/self/fd/0" ? Console.In.ReadToEnd() : "";
+            var input = path is "/dev/stdin" or "/dev/fd/0" or "/proc/self/fd/0"
+                ? TextFile.Read(TextFile.StandardInput, InputLimit.ConfigurationBytes)
+                : "";
             var result = Launcher.Run(FindDaemon(), ["check", path], input: input);
             var complaint = result.Error.Trim();
             parsed.InvocationConfiguration.Output.Write(result.Output);

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Consul;
@@ -37,19 +38,14 @@ internal static class ImportCommand
             "import consul --address 192.0.2.31 /etc/consul.d > cluster.yaml") { network, address, files };
         command.SetAction(parsed => Write(parsed, (into, problems) =>
         {
-            var import = new ConsulImport(into, parsed.GetValue(network));
+            var (import, reader) = (new ConsulImport(into, parsed.GetValue(network)), into.Input);
             var inputs = from argument in parsed.GetValue(files)!
                          let named = HostAndPath(argument)
                          group named.Path by named.Host ?? parsed.GetValue(address) into paths
-                         from input in InputFiles.Read([.. paths], ".json", ".hcl")
+                         from input in InputFiles.Read(reader, [.. paths], ".json", ".hcl")
                          select (paths.Key, input);
             foreach (var (host, (file, text)) in inputs)
-            {
-                IEnumerable<FileNode?> trees =
-                    text.TrimStart().StartsWith('{') ? JsonTree.Read(file, text, problems) : new[] { HclTree.Read(file, text, problems) };
-                foreach (var map in trees.OfType<MapNode>())
-                    import.Read(map, host);
-            }
+                import.Read(file, text, host, problems);
             import.Finish();
         }));
         return command;
@@ -70,12 +66,12 @@ internal static class ImportCommand
         var (into, problems) = (new Imported(), new List<Problem>());
         import(into, problems);
         var error = parsed.InvocationConfiguration.Error;
-        foreach (var problem in problems.Distinct())
-            error.WriteLine(problem);
+        ProblemList.Write(error, [.. problems.Distinct()], into.Input);
         if (problems.Count > 0)
             throw new CommandFailure(ExitCodes.BadInput, "nothing was written: the input files contain errors",
                 "fix the errors listed above and try again");
-        foreach (var note in into.Notes)
+        List<Problem> notes = [.. into.Renamed, .. into.Notes];
+        foreach (var note in into.Input.CausesOf(notes, areErrors: into.Objects.Count == 0).Union(notes))
             error.WriteLine(note);
         if (into.Objects.Count == 0)
             throw new CommandFailure(ExitCodes.BadInput,

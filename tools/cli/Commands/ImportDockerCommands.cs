@@ -1,9 +1,9 @@
 using System.Collections;
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Compose;
 using OverlayNet.Tools.Import.Docker;
@@ -89,9 +89,8 @@ internal static class ImportDockerCommands
             if (deployedFrom.Length > 0 && parsed.GetValue(overrideFile) is null)
                 throw new CommandFailure(ExitCodes.BadInput, $"--compose-file '{deployedFrom[0]}' is used only for the override file",
                     "add --override FILE, or leave it out");
-            var texts = parsed.GetValue(files) is { Length: > 0 } given
-                ? [.. given.Select(file => (file, InputFiles.ReadOne(file)))]
-                : await AskAsync(parsed.GetValue(socket)!, cancellation);
+            var given = parsed.GetValue(files) ?? [];
+            var answers = given.Length > 0 ? [] : await AskAsync(parsed.GetValue(socket)!, cancellation);
             var (path, cluster) = (parsed.GetValue(overrideFile), await ReadClusterAsync(shell, parsed, cancellation));
             return Write(parsed, path, cluster, (into, problems) =>
             {
@@ -102,7 +101,7 @@ internal static class ImportDockerCommands
                 {
                     NetworkKeys = project is null ? null : new ComposeImport(project, into, problems).NetworkKeys(),
                 };
-                foreach (var (file, text) in texts)
+                foreach (var (file, text) in answers.Concat(given.Select(file => (file, into.Input.Read(file)))))
                     JsonTree.Read(file, text, problems).ForEach(import.Read);
                 return problems.Count > 0 ? null : import.Finish(parsed.GetValue(stack), cluster.IsKnown, forOverride: path is not null);
             });
@@ -130,17 +129,17 @@ internal static class ImportDockerCommands
     private static int Write(ParseResult parsed, string? overridePath, ExistingCluster cluster,
         Func<Imported, List<Problem>, SourceApplication?> read)
     {
-        if (overridePath is not null)
-            OverrideFile.CheckReplaceable(overridePath);
         Conversion? conversion = null;
         return ImportCommand.Write(parsed, (into, problems) =>
         {
+            if (overridePath is not null)
+                OverrideFile.CheckReplaceable(overridePath, into.Input);
             if (read(into, problems) is not { } application || problems.Count > 0)
                 return;
             conversion = Conversion.Run(application, cluster, into, problems);
             if (overridePath is null)
                 return;
-            OverrideFile.CheckProject(overridePath, application.Project);
+            OverrideFile.CheckProject(overridePath, application.Project, into.Input);
             if (OverrideFile.FixedNetworks(conversion).FirstOrDefault() is { } network)
                 into.Note(network.Place, $"the override file puts the containers on network '{conversion.Networks[network.Name].Name}' " +
                     "under any project name", "for another project from the same files, repeat the import with another --override file");

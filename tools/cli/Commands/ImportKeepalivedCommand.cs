@@ -3,7 +3,6 @@ using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Diagnosis.Readings;
-using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import.Keepalived;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -53,9 +52,9 @@ internal static class ImportKeepalivedCommand
             {
                 var import = new KeepalivedImport(into);
                 foreach (var (node, file) in hosts)
-                    import.Read(node, file, InputFiles.ReadOne(file), problems);
+                    import.Read(node, file, into.Input.Read(file), problems);
                 import.Finish(parsed.GetValue(network), [.. local, .. saved.SelectMany(
-                    node => HostFirewall.Parse(node.Key, node.Select(file => (file, InputFiles.ReadOne(file))), problems))]);
+                    node => HostFirewall.Parse(node.Key, node.Select(file => (file, into.Input.Read(file))), problems))]);
             });
         });
         return command;

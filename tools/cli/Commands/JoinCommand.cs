@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -86,7 +86,8 @@ internal static class JoinCommand
             return token;
         if (token is not null)
             throw new CommandFailure(ExitCodes.BadInput, "--token and --token-file cannot be combined", "give one of the two");
-        return (file == InputFiles.StandardInput || File.Exists(file)) && InputFiles.ReadOne(file).Trim() is { Length: > 0 } text ? text
+        return (file == TextFile.StandardInput || File.Exists(file))
+            && TextFile.Read(file, InputLimit.ConfigurationBytes).Trim() is { Length: > 0 } text ? text
             : throw new CommandFailure(ExitCodes.BadInput, $"--token-file '{file}': the file is missing or empty",
                 "give a file with the token that 'overlaynet token show --quiet worker' prints on a manager");
     }

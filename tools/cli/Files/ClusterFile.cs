@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Files;
@@ -16,6 +17,7 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
 {
     private const string Top = "name, networks, services and vips";
     private readonly Dictionary<(string Kind, string? Network, string Name), Place> _seen = [];
+    private readonly InputBudget _budget = new();
     private Place? _named;
     private bool _merges;
 
@@ -32,9 +34,10 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
 
     public List<Problem> Problems { get; } = [];
 
+    /// <exception cref="InputException">The files exceed a limit.</exception>
     public void Read(string file, string text)
     {
-        foreach (var document in YamlTree.Read(file, text, Problems))
+        foreach (var document in YamlTree.Read(file, text, _budget, Problems))
         {
             if (document is MapNode map)
                 Read(map);
@@ -75,6 +78,9 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
         _ => [],
     };
 
+    private static IEnumerable<Place> PlacesIn(FileNode node) =>
+        (node as MapNode)?.Entries.Select(entry => entry.Place) ?? (node as ListNode)?.Items.Select(item => item.Place) ?? [];
+
     private void Read(MapNode document)
     {
         var merges = document["merge"] is null ? false : Booleans.Parse(document.Text("merge"));
@@ -109,6 +115,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
 
     private void Read(FileSection section, FileNode value)
     {
+        foreach (var place in PlacesIn(value))
+            _budget.Spend(InputLimit.Objects, place);
         switch (value)
         {
             case TextNode { IsNothing: true }:
@@ -160,12 +168,15 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
             else
                 words.AddRange(Words(option, setting));
         }
-        foreach (var option in section.Options.Where(option => option.Value.Required && !given.ContainsKey(option.Value)))
+        foreach (var option in section.Options.Where(option => option.Value.Required
+            && given.GetValueOrDefault(option.Value)?.Value is null or TextNode { IsNothing: true } or ListNode { Items: [] }))
             Problems.Add(new Problem(entry.Place, $"{section.Kind} '{name}' has no '{option.Key}'",
                 $"add this required setting: {option.Value.Description}"));
         var parsed = section.Create.Parse([.. words, "--", name]);
-        foreach (var error in parsed.Errors)
+        foreach (var error in parsed.Errors.Take(ProblemList.MaxShown))
             Add(error, entry, given);
+        if (Problems.Count == before && parsed.Errors is [var other, ..])
+            Problems.Add(new Problem(entry.Place, $"{section.Kind} '{name}' is invalid: {other.Message}", "correct its name or settings"));
         if (Problems.Count > before)
             return;
         var wanted = section.Wanted(section.Create.Creates!.Value.Request(parsed));
@@ -180,6 +191,7 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
     /// <summary>What would be typed on the command line.</summary>
     private List<string> Words(Option option, MapEntry setting)
     {
+        InputLimit.ListItems.Check(setting.Place, PlacesIn(setting.Value).Count());
         var words = new List<string>();
         void Add(FileNode value, string? prefix = null)
         {
@@ -256,7 +268,7 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
                 "specify exactly one value for this setting"));
     }
 
-    private static Problem Unknown(FileSection section, MapEntry setting)
+    private Problem Unknown(FileSection section, MapEntry setting)
     {
         if (setting.Key is "image" or "build" or "deploy" or "container_name" or "depends_on")
             return new Problem(setting.Place, $"'{setting.Key}' is a Docker Compose key",
@@ -265,6 +277,6 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
             DidYouMean(setting.Key, section.Options.Keys, $"list the settings with 'overlaynet {section.Kind} create --help'"));
     }
 
-    private static string DidYouMean(string word, IEnumerable<string> known, string otherwise) =>
-        NearestWord.Of(word, known) is { } near ? $"did you mean '{near}'?" : otherwise;
+    private string DidYouMean(string word, IEnumerable<string> known, string otherwise) =>
+        Problems.Count < ProblemList.MaxShown && NearestWord.Of(word, known) is { } near ? $"did you mean '{near}'?" : otherwise;
 }

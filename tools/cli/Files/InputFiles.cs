@@ -1,5 +1,4 @@
-using OverlayNet.Contracts;
-using OverlayNet.Kernel;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Files;
@@ -7,51 +6,26 @@ namespace OverlayNet.Tools.Files;
 /// <summary>The texts that a command line names: files, folders, or standard input.</summary>
 internal static class InputFiles
 {
-    public const string StandardInput = "-";
-    public const int MaxBytes = 64 << 20;
-
     /// <param name="endings">Of files in a folder that count, such as <c>.yaml</c>.</param>
     /// <exception cref="CommandFailure">One is not there, or a folder has none.</exception>
-    public static List<(string File, string Text)> Read(IEnumerable<string> names, params string[] endings) =>
-        [.. names.SelectMany(name => Files(name, endings)).Select(
-            file => (file == StandardInput ? "standard input" : file, ReadOne(file)))];
-
-    public static string ReadOne(string file)
+    public static List<(string File, string Text)> Read(InputReader input, IEnumerable<string> names, params string[] endings)
     {
-        using var stream = file == StandardInput ? Console.OpenStandardInput() : Open(file);
-        using var text = new MemoryStream();
-        var buffer = new byte[1 << 16];
-        int read;
-        while ((read = stream.Read(buffer)) > 0)
+        var texts = new List<(string, string)>();
+        foreach (var name in names)
         {
-            text.Write(buffer, 0, read);
-            if (text.Length > MaxBytes)
-                throw new CommandFailure(ExitCodes.BadInput, $"{file} is larger than {MaxBytes >> 20} MB",
-                    "give the path of a smaller text file");
+            foreach (var file in Files(name, endings))
+            {
+                texts.Add((TextFile.NameOf(file), file == name ? input.Read(file) : input.Read(file, new Place(name))));
+                input.CountUse(file, new Place(file, 1, 1));
+            }
         }
-        return SavedText.Read(text.ToArray());
+        return texts;
     }
 
     public static bool IsHidden(string path) => Path.GetFileName(path)[0] == '.';
 
     public static bool HasEnding(string file, string[] endings) =>
         endings.Contains(Path.GetExtension(file), StringComparer.OrdinalIgnoreCase);
-
-    private static FileStream Open(string file)
-    {
-        try
-        {
-            return File.OpenRead(file);
-        }
-        catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
-        {
-            throw new CommandFailure(ExitCodes.BadInput, $"there is no file {file}", "give a file, a folder, or - for standard input");
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            throw new CommandFailure(ExitCodes.BadInput, $"{file} cannot be read: {e.Reason()}", "make the file readable");
-        }
-    }
 
     private static IEnumerable<string> Files(string name, string[] endings)
     {

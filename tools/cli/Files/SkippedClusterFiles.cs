@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Files;
 
@@ -31,7 +32,14 @@ internal sealed class SkippedClusterFiles
             .OrderBy(file => file.Text is null))
         {
             var content = new ClusterFile(sections);
-            content.Read(path, text ?? "");
+            try
+            {
+                content.Read(path, text ?? "");
+            }
+            catch (InputException e)
+            {
+                content.Problems.Add(e.Problem);
+            }
             // A README that quotes a cluster file is none.
             if (text is null || content.Objects.Count > 0 || !IsProse(path))
                 _files.Add(new Skipped(path, text, content));
@@ -50,11 +58,15 @@ internal sealed class SkippedClusterFiles
     /// <summary>One problem for each removal of an object that a skipped file describes, or may describe.</summary>
     public IEnumerable<Problem> Conflicts(string? set, IEnumerable<ObjectChange> changes)
     {
+        var candidates = _files.FindAll(file => MayBelongTo(file, set));
+        var described = candidates.SelectMany(Described, (file, key) => (file, key))
+            .ToLookup(one => one.key, one => one.file, StringComparer.OrdinalIgnoreCase);
+        var unknown = candidates.Find(file => file.Text is null or "");
         foreach (var removal in changes.Where(change => change.DroppedName() is not null))
         {
-            if (_files.FirstOrDefault(file => MayBelongTo(file, set) && MayDescribe(file, removal)) is not { } found)
+            if ((described[$"{removal.Kind} {removal.DroppedName()}"].FirstOrDefault() ?? unknown) is not { } found)
                 continue;
-            var (place, what) = (new Place(found.Path, 0, 0), $"{removal.Kind} '{removal.DroppedName()}'");
+            var (place, what) = (new Place(found.Path), $"{removal.Kind} '{removal.DroppedName()}'");
             var (why, add) = HasUsualName(found.Path) ? ("is in a subfolder and subfolders are", Path.GetDirectoryName(found.Path))
                 : InputFiles.IsHidden(found.Path) ? ("is hidden and hidden files are", found.Path)
                 : ($"does not end in {string.Join(", ", _endings)} and is", found.Path);
@@ -79,14 +91,20 @@ internal sealed class SkippedClusterFiles
         // A template's name, such as ${APP}, may become any.
         file.Content.Names.Count == 0 || file.Content.Names.Any(name => name == set || Word.Match(name).Value != name);
 
-    /// <summary>An object with a mistake is missing from what was parsed, so a file with mistakes is searched for the name.</summary>
-    private static bool MayDescribe(Skipped file, ObjectChange removal) => file.Text is null or ""
-        || file.Content.Objects.Any(item => item.Section.Kind == removal.Kind && IsNamed(NameOf(item.Wanted), removal))
-        || (file.Content.Problems.Count > 0 && SectionKey.Matches(file.Text).Any(key => key.Groups["kind"].Value == removal.Kind)
-            && Word.Matches(file.Text).Any(word => IsNamed(word.Value, removal)));
+    /// <summary>Each object as "KIND NAME". One with a mistake is not parsed, so any word in such a file may be a name.</summary>
+    private static IEnumerable<string> Described(Skipped file) => file.Content.Objects
+        .Select(item => $"{item.Section.Kind} {NameOf(item.Wanted)}").Union(file.Content.Problems.Count == 0 ? [] :
+            from kind in SectionKey.Matches(file.Text!).Select(key => key.Groups["kind"].Value).Distinct()
+            from word in WordsOf(file.Text!)
+            select $"{kind} {word}");
 
-    private static bool IsNamed(string? name, ObjectChange removal) =>
-        string.Equals(removal.DroppedName(), name, StringComparison.OrdinalIgnoreCase);
+    private static HashSet<string> WordsOf(string text)
+    {
+        var words = new HashSet<string>();
+        foreach (var word in Word.EnumerateMatches(text))
+            words.Add(text.Substring(word.Index, word.Length));
+        return words;
+    }
 
     private static string? NameOf(WantedObject wanted) => wanted.Network?.Name ?? wanted.Service?.Name ?? wanted.Vip?.Name;
 }

@@ -1,4 +1,4 @@
-using OverlayNet.Tools.Output;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Files;
 
@@ -34,9 +34,9 @@ internal sealed class UnreadFiles(IReadOnlyList<string> read, string[] endings, 
                     continue;
                 text = MentionsEnding(path) && Path.GetExtension(path) is ".gz" or ".xz" or ".zst" or ".bz2" or ".zip" or ".gpg" or ".age"
                     ? null
-                    : InputFiles.ReadOne(path);
+                    : TextFile.Read(path, InputLimit.Bytes);
             }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException or CommandFailure)
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException or InputException)
             {
                 // A dangling link without an extension may have led to a folder.
                 if (!Directory.Exists(path) && !MentionsEnding(path) && (Path.HasExtension(path) || e is not FileNotFoundException))

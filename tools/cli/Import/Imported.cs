@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import;
@@ -6,7 +7,9 @@ namespace OverlayNet.Tools.Import;
 /// <summary>What came of somebody else's files: objects, and whatever could not be carried over, with what to do instead.</summary>
 internal sealed class Imported
 {
-    private readonly Dictionary<(string Section, string From), string> _names = [];
+    private readonly HashSet<Problem> _noted = [];
+
+    public InputReader Input { get; init; } = new();
 
     /// <summary>The file's <c>name:</c>, which keeps its objects apart from those of other files; null: none.</summary>
     public string? Set { get; set; }
@@ -19,30 +22,22 @@ internal sealed class Imported
     /// <summary>In the order of the files.</summary>
     public List<Problem> Notes { get; } = [];
 
+    /// <summary>The names that had to change. They are listed together, before the notes.</summary>
+    public List<Problem> Renamed { get; } = [];
+
+    /// <param name="what">The object with its old name.</param>
+    public void Rename(Place place, string what, string name, string reason, string? advice = null) =>
+        Renamed.Add(new Problem(place, $"{what} is named '{name}', because {reason}", advice ?? $"use the name '{name}' in commands"));
+
     public void Note(Place place, string what, string instead)
     {
         var note = new Problem(place, what, instead);
-        if (!Notes.Contains(note))
+        if (_noted.Add(note))
             Notes.Add(note);
     }
 
     public void Add(string section, string name, IEnumerable<Setting?> settings) =>
         Objects.Add(new FileObject(section, name, [.. settings.OfType<Setting>()]));
-
-    /// <summary>A DNS label made of another program's name: the same each time, and nobody else's.</summary>
-    /// <param name="underscores">Services may have them, networks and VIPs may not.</param>
-    public string Name(string section, string from, bool underscores = false)
-    {
-        if (_names.TryGetValue((section, from), out var known))
-            return known;
-        var name = string.Join('-', DnsLabel.From(from, underscores, int.MaxValue).Split('-', StringSplitOptions.RemoveEmptyEntries));
-        name = name.Length == 0 || name == "tasks" || name.All(char.IsAsciiDigit) ? $"{section[..^1]}-{name}".TrimEnd('-') : name;
-        name = DnsLabel.From(name, underscores, maxLength: 60);
-        var free = name;
-        for (var number = 2; _names.Any(entry => entry.Key.Section == section && entry.Value == free); number++)
-            free = $"{name}-{Output.Text.Number(number)}";
-        return _names[(section, from)] = free;
-    }
 
     public static Setting? One(string key, string? value) => value is { Length: > 0 } ? new Setting(key, value) : null;
 

@@ -121,6 +121,7 @@ public sealed class ClusterFileTests
     [InlineData("networks:\n  app:\n    internal: maybe", "3:15", "neither true nor false", "true")]
     [InlineData("networks:\n  app:\n    subnet: 10.1.0.7/24", "3:13", "bits set beyond", "10.1.0.0/24")]
     [InlineData("networks:\n  app:\n  app:", "3:3", "already defined in line 2", "remove one")]
+    [InlineData("services:\n  web:\n    network:", "2:3", "has no 'network'", "required")]
     [InlineData("networks:\n  app:\n\tmtu: 1400", "3:1", "indented with a tab", "with spaces")]
     [InlineData("networks:\n  app: {mtu: 1400", "3:", "invalid YAML", "check the indentation")]
     [InlineData("services:\n  web:\n    image: nginx", "3:5", "Docker Compose key", "import compose")]

@@ -1,4 +1,4 @@
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Consul;
 using OverlayNet.Tools.Import.Docker;

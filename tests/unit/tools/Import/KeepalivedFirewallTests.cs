@@ -1,6 +1,6 @@
 using System.Net;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Diagnosis.Firewall;
-using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Keepalived;
 

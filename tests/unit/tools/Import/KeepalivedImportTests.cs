@@ -1,3 +1,4 @@
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Keepalived;
@@ -199,7 +200,7 @@ public sealed class KeepalivedImportTests
         {
             var (import, problems) = (new Imported(), new List<Problem>());
             var reader = new KeepalivedImport(import);
-            reader.Read("host", sample, InputFiles.ReadOne(sample), problems);
+            reader.Read("host", sample, import.Input.Read(sample), problems);
             reader.Finish(null);
             Assert.Empty(problems);
             Assert.True(import.Objects.Count > 0 || import.Notes.Count > 0, "neither objects nor a reason");

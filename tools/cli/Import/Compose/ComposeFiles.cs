@@ -1,4 +1,4 @@
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Import.Docker;
 
 namespace OverlayNet.Tools.Import.Compose;
@@ -6,38 +6,54 @@ namespace OverlayNet.Tools.Import.Compose;
 /// <summary>Reads Compose files and merges them into one document, with their <c>include</c> and <c>extends</c> entries resolved.</summary>
 internal sealed class ComposeFiles(Imported notes, List<Problem> problems)
 {
-    // The files that are being included and the services that are being extended, to find cycles.
-    private readonly HashSet<(string File, string? Service)> _open = [];
+    private readonly Dictionary<string, List<MapNode>> _documents = [];
+    private readonly Dictionary<List<MapNode>, MapNode> _services = [];
+    private readonly HashSet<MapNode> _included = new(ReferenceEqualityComparer.Instance);
+    private readonly Dictionary<(object Inherited, string Source), IReadOnlyDictionary<string, string>> _variables = [];
 
     /// <summary>The documents of a file. A generated override file has none: it describes the result of an import, not its input.</summary>
     /// <param name="referrer">The entry that names the file; null: the command line does.</param>
     public List<MapNode> Parse(string file, Place? referrer)
     {
-        if (!File.Exists(file) && (file != InputFiles.StandardInput || referrer is not null))
+        if (!File.Exists(file) && (file != TextFile.StandardInput || referrer is not null))
         {
             problems.Add(new Problem(referrer ?? new Place(file, 1, 1), $"there is no such file: {file}",
                 "give the path of a local Compose file"));
             return [];
         }
-        var text = InputFiles.ReadOne(file);
-        var documents = OverrideFile.IsGenerated(file, text) ? [] : YamlTree.Read(file, text, problems);
+        var location = InputReader.LocationOf(file);
+        if (_documents.TryGetValue(location, out var known))
+            return known;
+        var text = referrer is null ? notes.Input.Read(file) : notes.Input.Read(file, referrer);
+        notes.Input.CountUse(file, referrer ?? new Place(file, 1, 1));
+        var documents = OverrideFile.IsGenerated(file, text) ? [] : YamlTree.Read(file, text, notes.Input.Budget, problems);
         foreach (var other in documents.Where(document => document is not (MapNode or TextNode { IsNothing: true })))
             problems.Add(new Problem(other.Place, "this YAML document is not a Compose file", "write a mapping with the key 'services'"));
-        return [.. documents.OfType<MapNode>()];
+        return _documents[location] = [.. documents.OfType<MapNode>()];
     }
 
     /// <param name="directory">The project directory, which relative paths in all the documents start from.</param>
     public MapNode Merge(IEnumerable<MapNode> documents, string directory, IReadOnlyDictionary<string, string> variables)
     {
         var schema = new ComposeSchema(new ComposeVariables(variables, notes, problems), problems);
-        var all = new MapNode(new Place(directory, 1, 1), []);
-        foreach (var document in documents.Select(schema.Read))
+        var extends = new ComposeExtends(ServicesOf, schema, notes.Input.Budget, problems);
+        return ComposeMerge.MergeAll(new Place(directory, 1, 1), documents.Select(schema.Read).Select(document =>
         {
-            var next = document.List("include").Select(include => Include(include, directory, variables)).OfType<MapNode>()
-                .Aggregate(document, (main, included) => ComposeMerge.Merge(included, main));
-            all = ComposeMerge.Merge(all, next.Map("services") is { } services ? WithExtends(next, services, directory, schema) : next);
-        }
-        return ComposeMerge.Resolved(all);
+            var included = document.List("include").Select(include => Include(include, directory, variables)).OfType<MapNode>();
+            var all = ComposeMerge.Merge(ComposeMerge.MergeAll(document.Place, included.Reverse(), notes.Input.Budget), document);
+            return all with
+            {
+                Entries = [.. all.Entries.Where(entry => entry.Key != "include").Select(entry =>
+                    entry is { Key: "services", Value: MapNode map } ? entry with { Value = extends.Resolve(map, directory) } : entry)],
+            };
+        }), notes.Input.Budget);
+    }
+
+    private MapNode ServicesOf(string file, Place referrer)
+    {
+        var documents = Parse(file, referrer);
+        return _services.GetValueOrDefault(documents) ?? (_services[documents] = new MapNode(referrer,
+            [.. documents.SelectMany(document => document.Map("services")?.Entries ?? []).Where(entry => entry.Value is MapNode)]));
     }
 
     private MapNode? Include(FileNode include, string directory, IReadOnlyDictionary<string, string> variables)
@@ -45,56 +61,28 @@ internal sealed class ComposeFiles(Imported notes, List<Problem> problems)
         var settings = include as MapNode;
         List<string> Paths(IEnumerable<FileNode> names) => [.. names.OfType<TextNode>().Select(name => Path.Combine(directory, name.Text))];
         if (Paths(settings?.List("path") ?? [include]) is not [var first, ..] paths)
-            return Refuse(include.Place, "this 'include' entry names no file", "add 'path'");
-        var key = (Path.GetFullPath(first), (string?)null);
-        if (!_open.Add(key))
-            return Refuse(include.Place, $"{first} includes itself", "remove one 'include' entry of the cycle");
-        var own = settings?.Text("project_directory") is { } given ? Path.Combine(directory, given) : Path.GetDirectoryName(first)!;
-        var included = Merge(paths.SelectMany(path => Parse(path, include.Place)), own,
-            DotEnv.Read(Paths(settings?.List("env_file") ?? []), own, variables, problems));
-        _open.Remove(key);
+        {
+            problems.Add(new Problem(include.Place, "this 'include' entry names no file", "add 'path'"));
+            return null;
+        }
+        var own = settings?.Text("project_directory") is { } given ? Path.Combine(directory, given) : Path.GetDirectoryName(first) ?? "/";
+        var documents = new List<MapNode>();
+        foreach (var document in paths.SelectMany(path => Parse(path, include.Place)))
+        {
+            if (!_included.Add(document))
+                notes.Input.Budget.Repeat(include.Place, document);
+            documents.Add(document);
+        }
+        MapNode? included = null;
+        notes.Input.Include(first, include.Place,
+            () => included = Merge(documents, own, VariablesOf(Paths(settings?.List("env_file") ?? []), own, variables)));
         return included;
     }
 
-    private MapNode WithExtends(MapNode document, MapNode services, string directory, ComposeSchema schema)
+    private IReadOnlyDictionary<string, string> VariablesOf(List<string> files, string directory,
+        IReadOnlyDictionary<string, string> inherited)
     {
-        var extended = services with
-        {
-            Entries = [.. services.Entries.Select(
-                entry => entry.Value is MapNode service ? entry with { Value = Extend(service, services, directory, schema) } : entry)],
-        };
-        return document with
-        {
-            Entries = [.. document.Entries.Select(entry =>
-            entry.Key == "services" ? entry with { Value = extended } : entry)]
-        };
-    }
-
-    private MapNode Extend(MapNode service, MapNode? services, string directory, ComposeSchema schema)
-    {
-        if (service["extends"] is not { } extends)
-            return service;
-        var name = (extends as MapNode)?.Text("service") ?? (extends as TextNode)?.Text ?? "";
-        if ((extends as MapNode)?.Text("file") is { } file)
-        {
-            var path = Path.Combine(directory, file);
-            directory = Path.GetDirectoryName(path)!;
-            services = Parse(path, extends.Place).Select(document => schema.Read(document).Map("services"))
-                .LastOrDefault(candidates => candidates?.Map(name) is not null);
-        }
-        if (services?.Map(name) is not { } parent)
-            return Refuse(extends.Place, $"there is no service '{name}' to extend", "name a service that the file defines") ?? service;
-        var key = (Path.GetFullPath(parent.Place.File), name);
-        if (!_open.Add(key))
-            return Refuse(extends.Place, $"service '{name}' extends itself", "remove one 'extends' entry of the cycle") ?? service;
-        var merged = ComposeMerge.Merge(Extend(parent, services, directory, schema), service);
-        _open.Remove(key);
-        return merged with { Entries = [.. merged.Entries.Where(entry => entry.Key != "extends")] };
-    }
-
-    private MapNode? Refuse(Place place, string message, string remedy)
-    {
-        problems.Add(new Problem(place, message, remedy));
-        return null;
+        var key = ((object)inherited, string.Join('\0', files.DefaultIfEmpty(directory)));
+        return _variables.GetValueOrDefault(key) ?? (_variables[key] = DotEnv.Read(files, directory, inherited, notes.Input, problems));
     }
 }

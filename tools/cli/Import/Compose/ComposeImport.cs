@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Net;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Import.Docker;
 
 namespace OverlayNet.Tools.Import.Compose;
@@ -11,8 +11,12 @@ namespace OverlayNet.Tools.Import.Compose;
 internal sealed class ComposeImport(ComposeProject project, Imported into, List<Problem> problems)
 {
     private const string Default = "default";
+    private readonly ComposeHostUse _hostUse = new(project, into.Input);
 
     private sealed record Service(Place Place, string Name, MapNode Settings, IReadOnlyList<MapEntry> Networks);
+
+    private sealed record Relations(ILookup<string, SourceNetwork> Networks, ILookup<(string Service, string Network), string> Links,
+        ILookup<string?, MapNode> ByNetworkMode);
 
     public HostDocker Docker { get; init; } = HostDocker.None;
 
@@ -22,7 +26,7 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
         var services = entries[true].Select(entry => new Service(entry.Place, entry.Key, SettingsOf(entry), NetworksOf(entry))).ToList();
         var attachments = services.SelectMany(service => service.Networks).ToLookup(attachment => attachment.Key);
         var declared = (project.Document.Map("networks")?.Entries ?? []).ToList();
-        foreach (var attachment in attachments.Where(used => !declared.Exists(entry => entry.Key == used.Key)).Select(used => used.First()))
+        foreach (var attachment in attachments.ExceptBy([.. declared.Select(entry => entry.Key)], one => one.Key).Select(Enumerable.First))
         {
             if (attachment.Key == Default)
                 declared.Add(attachment with { Value = new MapNode(attachment.Place, []) });
@@ -30,11 +34,14 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
                 problems.Add(new Problem(attachment.Place, $"the network '{attachment.Key}' is used but not defined",
                     "add it to the top-level 'networks'"));
         }
-        var networks = declared.Select(entry => Network(entry, [.. attachments[entry.Key].Select(SettingsOf)],
-                services.Where(service => service.Networks.Any(network => network.Key == entry.Key)).Sum(Replicas)))
+        var replicas = services.SelectMany(service => service.Networks, (service, network) => (network.Key, Count: Replicas(service)))
+            .ToLookup(one => one.Key, one => one.Count);
+        var networks = declared.Select(entry => Network(entry, [.. attachments[entry.Key].Select(SettingsOf)], replicas[entry.Key].Sum()))
             .OfType<SourceNetwork>().ToList();
+        var relations = new Relations(networks.ToLookup(network => network.Key), LinkAliases(services),
+            services.ToLookup(service => service.Settings.Text("network_mode"), service => service.Settings));
         return new SourceApplication(project.Name, networks,
-            [.. services.Select(service => Convert(service, services, networks)).OfType<SourceService>()])
+            [.. services.Select(service => Convert(service, relations)).OfType<SourceService>()])
         {
             OtherPorts = [.. entries[false].Select(entry => (entry.Key, Ports: InheritingPorts(entry))).Where(one => one.Ports.Count > 0)],
         };
@@ -132,27 +139,26 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
     }
 
     /// <returns>Null: the service is on no imported network.</returns>
-    private SourceService? Convert(Service service, List<Service> all, List<SourceNetwork> networks)
+    private SourceService? Convert(Service service, Relations relations)
     {
         var attachments = (
             from attachment in service.Networks
-            join network in networks on attachment.Key equals network.Key
-            select new SourceAttachment(network, [.. Texts(SettingsOf(attachment), "aliases"), .. LinkAliases(service, network, all)]))
-                .ToList();
+            from network in relations.Networks[attachment.Key]
+            select new SourceAttachment(network,
+                [.. Texts(SettingsOf(attachment), "aliases"), .. relations.Links[(service.Name, network.Key)]])).ToList();
         var (settings, deploy) = (service.Settings, service.Settings.Map("deploy"));
         if (attachments.Count == 0)
             return null;
         NoteLimits(service);
-        if (deploy?["endpoint_mode"] is TextNode { Text: not ("vip" or "dnsrr" or "") } mode)
+        if (deploy?["endpoint_mode"] is TextNode mode && mode.Text.ToLowerInvariant() is not ("vip" or "dnsrr" or ""))
             problems.Add(new Problem(mode.Place, $"there is no endpoint mode '{mode.Text}'", "write vip or dnsrr"));
         return new SourceService(service.Place, service.Name, service.Name, project.Name, attachments)
         {
             Ports = Ports(settings, DefaultBindAddress(service.Networks.Select(network => network.Key))),
-            Exposed = ComposePorts.Exposed(settings),
-            IsDnsrr = deploy?.Text("endpoint_mode") == "dnsrr",
+            Exposed = ComposePorts.Exposed(settings, into),
+            IsDnsrr = deploy?.Text("endpoint_mode")?.ToLowerInvariant() == "dnsrr",
             Labels = deploy?.Map("labels")?.Entries ?? [],
-            HostUse = ComposeHostUse.Read(settings,
-                all.Select(other => other.Settings).Where(other => other.Text("network_mode") == $"service:{service.Name}"), project),
+            HostUse = _hostUse.Read(settings, relations.ByNetworkMode[$"service:{service.Name}"]),
             MemberOf = OverrideFile.ServicesIn(settings.Map("labels")),
         };
     }
@@ -182,13 +188,21 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
             ?? Docker.Bridges.GetValueOrDefault(DockerName(key, network)) ?? (isBridge ? Docker.DefaultBindAddress : null))
         .FirstOrDefault(address => address is { Length: > 0 } and not "0.0.0.0");
 
-    /// <summary>The names that other services on a network give this one with <c>links: [SERVICE:ALIAS]</c>.</summary>
-    private static IEnumerable<string> LinkAliases(Service service, SourceNetwork network, List<Service> all) =>
-        from client in all
-        where client.Networks.Any(attachment => attachment.Key == network.Key)
-        from link in Texts(client.Settings, "links").Select(link => link.Split(':', 2))
-        where link[0] == service.Name
-        select link[^1];
+    /// <summary>The names that others give a service with <c>links: [SERVICE:ALIAS]</c>, on each network that both are on.</summary>
+    private ILookup<(string Service, string Network), string> LinkAliases(List<Service> all)
+    {
+        var networks = all.ToDictionary(service => service.Name, service => service.Networks.Select(network => network.Key).ToHashSet());
+        return (from client in all
+                from link in Texts(client.Settings, "links").Select(link => link.Split(':', 2))
+                from network in Shared(client, networks[client.Name], networks.GetValueOrDefault(link[0], []))
+                select (Key: (link[0], network), Alias: link[^1])).ToLookup(one => one.Key, one => one.Alias);
+
+        IEnumerable<string> Shared(Service client, HashSet<string> a, HashSet<string> b)
+        {
+            into.Input.Budget.Repeat(client.Place, Math.Min(a.Count, b.Count));
+            return a.Count < b.Count ? a.Where(b.Contains) : b.Where(a.Contains);
+        }
+    }
 
     private void NoteLimits(Service service)
     {

@@ -1,4 +1,4 @@
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Compose;
 
@@ -6,13 +6,41 @@ namespace OverlayNet.Tools.Import.Compose;
 internal static class ComposeMerge
 {
     public const string Reset = "!reset", Override = "!override";
+    private const int MaxInSequence = 16;
 
     /// <summary>The tags of <paramref name="over"/> stay, because they also apply to the earlier files that the result is merged
     /// into.</summary>
     public static MapNode Merge(MapNode under, MapNode over) => (MapNode)Merge(Resolved(under), over, "");
 
+    /// <summary>Merges each document into those before it. The result has no tags.</summary>
+    public static MapNode MergeAll(Place place, IEnumerable<MapNode> documents, InputBudget budget)
+    {
+        List<MapNode> run = [new MapNode(place, [])];
+        foreach (var document in documents)
+        {
+            if (!HasTags(document))
+            {
+                run.Add(document);
+                continue;
+            }
+            // A tag applies to everything before it.
+            var earlier = MergeUntagged(run);
+            budget.Repeat(document.Place, earlier);
+            run = [Resolved(Merge(earlier, document))];
+        }
+        return MergeUntagged(run);
+    }
+
+    /// <summary>By halves, because each merge copies the list of all services so far.</summary>
+    private static MapNode MergeUntagged(List<MapNode> documents) => documents.Count <= MaxInSequence
+        ? documents.Aggregate((under, over) => (MapNode)Merge(under, over, ""))
+        : (MapNode)Merge(MergeUntagged(documents[..(documents.Count / 2)]), MergeUntagged(documents[(documents.Count / 2)..]), "");
+
+    private static bool HasTags(FileNode node) => node.Tag is Reset or Override
+        || (node as MapNode)?.Entries.Any(entry => HasTags(entry.Value)) == true || (node as ListNode)?.Items.Any(HasTags) == true;
+
     /// <summary>Without tags, and without what <c>!reset</c> removes.</summary>
-    public static MapNode Resolved(MapNode map) => (MapNode)Resolve(map);
+    private static MapNode Resolved(MapNode map) => HasTags(map) ? (MapNode)Resolve(map) : map;
 
     private static FileNode Resolve(FileNode node) => node switch
     {
@@ -29,13 +57,13 @@ internal static class ComposeMerge
         {
             Entries =
             [
-                .. a.Entries.Select(entry => b.Entries.FirstOrDefault(other => other.Key == entry.Key) is { } later
+                .. a.Entries.Select(entry => b.Find(entry.Key) is { } later
                     ? later with { Value = Merge(entry.Value, later.Value, entry.Key, isLabel: key == "labels") }
                     : entry),
                 .. b.Entries.ExceptBy(a.Entries.Select(entry => entry.Key), entry => entry.Key),
             ],
         },
-        (ListNode a, ListNode b) when key == "config" => b with { Items = [.. b.Items.Select(pool => MergePool(a, pool))] },
+        (ListNode a, ListNode b) when key == "config" => b with { Items = MergePools(a, b) },
         (ListNode a, ListNode b) => b with { Items = [.. a.Items, .. b.Items] },
         _ => over,
     };
@@ -45,8 +73,10 @@ internal static class ComposeMerge
         !isLabel && over is TextNode { IsNothing: true, Tag: not (Reset or Override) } ? under : Merge(under, over, key);
 
     /// <summary>Later IPAM pools replace the earlier ones, and inherit the settings of one with the same subnet.</summary>
-    private static FileNode MergePool(ListNode earlier, FileNode pool) =>
-        earlier.Items.OfType<MapNode>().FirstOrDefault(other => other.Text("subnet") == (pool as MapNode)?.Text("subnet")) is { } same
-            ? Merge(same, pool, "")
-            : pool;
+    private static List<FileNode> MergePools(ListNode earlier, ListNode later)
+    {
+        var bySubnet = earlier.Items.OfType<MapNode>().ToLookup(pool => pool.Text("subnet"));
+        return [.. later.Items.Select(
+            pool => bySubnet[(pool as MapNode)?.Text("subnet")].FirstOrDefault() is { } same ? Merge(same, pool, "") : pool)];
+    }
 }

@@ -1,5 +1,5 @@
 using System.Net;
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Import.Docker;
 
 namespace OverlayNet.Tools.Import.Compose;
@@ -15,11 +15,18 @@ internal static class ComposePorts
     ];
 
     /// <summary>Single TCP and UDP ports, which get SRV records. All other ports are reachable without being listed.</summary>
-    public static List<string> Exposed(MapNode service) =>
-    [
-        .. service.List("expose").OfType<TextNode>().Select(entry => Short(entry.Place, entry.Text))
-            .Where(port => port is { Published: null, Target.Count: 1, Protocol: "tcp" or "udp" }).Select(port => port!.TargetSpec),
-    ];
+    public static List<string> Exposed(MapNode service, Imported into)
+    {
+        var ports = new List<string>();
+        foreach (var (place, text, _) in service.List("expose").OfType<TextNode>())
+        {
+            if (Short(place, text) is not { } port)
+                into.Note(place, $"'{text}' is not a port, so it is not imported", "write PORT or PORT/PROTOCOL");
+            else if (port is { Published: null, Target.Count: 1, Protocol: "tcp" or "udp" })
+                ports.Add(port.TargetSpec);
+        }
+        return ports;
+    }
 
     private static SourcePort? Parse(FileNode entry, List<Problem> problems)
     {
@@ -27,7 +34,7 @@ internal static class ComposePorts
             ? Create(map.Place, map.Text("host_ip") ?? "", map.Text("published") ?? "", map.Text("target"), map.Text("protocol") ?? "")
             : Short(entry.Place, ((TextNode)entry).Text);
         if (port is not null)
-            return port with { IsHostMode = (entry as MapNode)?.Text("mode") == "host" };
+            return port with { IsHostMode = (entry as MapNode)?.Text("mode")?.ToLowerInvariant() == "host" };
         problems.Add(new Problem(entry.Place, $"{(entry is TextNode text ? $"'{text.Text}'" : "this entry")} is not a valid port mapping",
             "write [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL], such as 8080:80, with ports from 1 to 65535 and ranges of equal length"));
         return null;

@@ -1,4 +1,5 @@
-using OverlayNet.Tools.Files;
+using System.Collections.Immutable;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Import.Compose;
@@ -35,7 +36,7 @@ internal sealed record ComposeProject(string Name, IReadOnlyList<string> Profile
         var paths = options.Files;
         // The variables may name the files, and the files determine the project directory, which has variables of its own.
         if (envFiles.Count > 0 || paths.Count == 0)
-            variables = DotEnv.Read(envFiles, options.Directory ?? ".", variables, problems);
+            variables = DotEnv.Read(envFiles, options.Directory ?? ".", variables, notes.Input, problems);
         var listed = Split(variables, "COMPOSE_FILE",
             variables.GetValueOrDefault("COMPOSE_PATH_SEPARATOR") is { Length: > 0 } by ? by : ":");
         paths = paths.Count > 0 ? paths : listed.Count > 0 ? listed : [NearestProject(options.Directory ?? ".")];
@@ -43,7 +44,7 @@ internal sealed record ComposeProject(string Name, IReadOnlyList<string> Profile
         var directory = Path.TrimEndingDirectorySeparator(
             Path.GetFullPath(options.Directory ?? Path.GetDirectoryName(Path.GetFullPath(paths[0]))!));
         if (envFiles.Count == 0)
-            variables = DotEnv.Read([], directory, variables, problems);
+            variables = DotEnv.Read([], directory, variables, notes.Input, problems);
 
         var reader = new ComposeFiles(notes, problems);
         var parsed = paths.Select(path => (Path: path, Documents: reader.Parse(path, null))).Where(file => file.Documents.Count > 0)
@@ -53,7 +54,7 @@ internal sealed record ComposeProject(string Name, IReadOnlyList<string> Profile
             return null;
         var name = NameOf(options, variables, directory,
             documents.Select(document => document["name"]).OfType<TextNode>().LastOrDefault(), notes, problems);
-        var document = reader.Merge(documents, directory, new Dictionary<string, string>(variables) { [NameVariable] = name });
+        var document = reader.Merge(documents, directory, variables.ToImmutableDictionary().SetItem(NameVariable, name));
         var profiles = options.Profiles.Count > 0 ? options.Profiles : Split(variables, "COMPOSE_PROFILES", ",");
         return problems.Count > 0
             ? null

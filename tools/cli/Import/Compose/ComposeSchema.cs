@@ -1,4 +1,4 @@
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Compose;
 
@@ -52,9 +52,11 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
 
     public MapNode Read(MapNode document) => (MapNode)Document(this, document)!;
 
+    public MapNode ReadService(MapNode service) => (MapNode)Service(this, service)!;
+
     private FileNode Substitute(FileNode node) => variables.In(node);
 
-    private FileNode SubstituteQuietly(FileNode node) => variables.Quiet().In(node);
+    private FileNode SubstituteQuietly(FileNode node) => variables.Quiet.In(node);
 
     private FileNode Read(Shape shape, FileNode node, string what)
     {

@@ -1,13 +1,15 @@
 using System.Text;
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Compose;
 
 /// <summary>Substitutes <c>$NAME</c>, <c>${NAME:-default}</c> and Compose's other forms.</summary>
 internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> values, Imported notes, List<Problem> problems)
 {
+    private int _depth;
+
     /// <summary>The same variables, without notes or problems about unset ones.</summary>
-    public ComposeVariables Quiet() => new(values, new Imported(), []);
+    public ComposeVariables Quiet => field ??= new(values, new Imported { Input = notes.Input }, []);
 
     public FileNode In(FileNode node) => node switch
     {
@@ -36,7 +38,7 @@ internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> value
                 return Invalid(place, text);
             else
             {
-                var length = char.IsAsciiDigit(text[at + 1]) ? 0 : text[(at + 1)..].TakeWhile(IsLetter).Count();
+                var length = char.IsAsciiDigit(text[at + 1]) ? 0 : NameLength(text.AsSpan(at + 1));
                 result.Append(length == 0 ? "$" : Value(place, text.Substring(at + 1, length)));
                 at += length;
             }
@@ -46,8 +48,9 @@ internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> value
 
     private string Value(Place place, string expression)
     {
-        var name = string.Concat(expression.TakeWhile(IsLetter));
+        var name = expression[..NameLength(expression)];
         var (rest, value) = (expression[name.Length..], values.GetValueOrDefault(name));
+        notes.Input.Budget.Spend(InputLimit.ExpandedText, place, value?.Length ?? 0);
         var isColon = rest.StartsWith(':');
         var isThere = isColon ? value is { Length: > 0 } : value is not null;
         var operation = isColon ? rest[1..] : rest;
@@ -56,9 +59,9 @@ internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> value
         switch (operation.FirstOrDefault())
         {
             case '-':
-                return isThere ? value! : In(place, operation[1..]);
+                return isThere ? value! : Nested(place, operation[1..]);
             case '+':
-                return isThere ? In(place, operation[1..]) : "";
+                return isThere ? Nested(place, operation[1..]) : "";
             case '?' when !isThere:
                 problems.Add(new Problem(place, $"the variable {name} must be set{(operation.Length > 1 ? $": {operation[1..]}" : "")}",
                     "set the variable in the environment or in .env"));
@@ -78,7 +81,22 @@ internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> value
         return "";
     }
 
-    private static bool IsLetter(char c) => char.IsAsciiLetterOrDigit(c) || c == '_';
+    private string Nested(Place place, string text)
+    {
+        InputLimit.Depth.Check(place, ++_depth);
+        notes.Input.Budget.Spend(InputLimit.ExpandedText, place, text.Length);
+        var result = In(place, text);
+        _depth--;
+        return result;
+    }
+
+    private static int NameLength(ReadOnlySpan<char> text)
+    {
+        var length = 0;
+        while (length < text.Length && (char.IsAsciiLetterOrDigit(text[length]) || text[length] == '_'))
+            length++;
+        return length;
+    }
 
     /// <summary>The brace that closes one, others within it counted.</summary>
     private static int End(string text, int open)

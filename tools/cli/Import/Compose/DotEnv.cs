@@ -1,5 +1,6 @@
+using System.Collections.Immutable;
 using System.Text.RegularExpressions;
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Compose;
 
@@ -9,18 +10,20 @@ internal static partial class DotEnv
     /// <param name="files">Later ones take precedence. None: the directory's <c>.env</c>, if it has one.</param>
     /// <param name="environment">It takes precedence over the files.</param>
     /// <returns>The variables of both.</returns>
-    public static Dictionary<string, string> Read(IReadOnlyList<string> files, string directory,
-        IReadOnlyDictionary<string, string> environment, List<Problem> problems)
+    public static ImmutableDictionary<string, string> Read(IReadOnlyList<string> files, string directory,
+        IReadOnlyDictionary<string, string> environment, InputReader input, List<Problem> problems)
     {
-        var all = new Dictionary<string, string>(environment);
+        var all = environment.ToImmutableDictionary().ToBuilder();
         // Most of these variables are for the containers, so an unset one gets no note.
-        var variables = new ComposeVariables(all, new Imported(), problems);
+        var variables = new ComposeVariables(all, new Imported { Input = input }, problems);
         foreach (var file in files.Count > 0 ? files : new[] { Path.Combine(directory, ".env") }.Where(File.Exists))
         {
-            var text = InputFiles.ReadOne(file).Replace("\r\n", "\n", StringComparison.Ordinal).Replace('\r', '\n');
-            foreach (Match entry in Entry().Matches(text))
+            var text = input.Read(file);
+            var lines = new TextLines(file, text, InputLimit.Items);
+            input.CountUse(file, new Place(file, 1, 1));
+            for (var entry = Entry().Match(text); entry.Success; entry = entry.NextMatch())
             {
-                var place = new Place(file, text.AsSpan(0, entry.Index).Count('\n') + 1, 1);
+                var place = lines.At(entry.Index);
                 var name = entry.Groups["name"].Value;
                 if (entry.Groups["invalid"].Success)
                     problems.Add(new Problem(place, "this line does not set a variable",
@@ -29,7 +32,7 @@ internal static partial class DotEnv
                     all[name] = value;
             }
         }
-        return all;
+        return all.ToImmutable();
     }
 
     /// <returns>Null: the line is a comment, or only names a variable of the environment.</returns>
@@ -45,7 +48,8 @@ internal static partial class DotEnv
     [GeneratedRegex("""
         \#.*
         | (?:export[^\S\n]+)? (?<name>[\w.\[\]-]+) [^\S\n]*
-          (?: $ | [=:] (?>[^\S\n]*) (?: '(?<single>(?:\\[\s\S]|[^'\\])*)' | "(?<double>(?:\\[\s\S]|[^"\\])*)" | (?!['"])(?<bare>.*) ) )
+          (?: $ | [=:] (?>[^\S\n]*)
+            (?: '(?<single>(?>\\[\s\S]|[^'\\]+)*)' | "(?<double>(?>\\[\s\S]|[^"\\]+)*)" | (?!['"])(?<bare>.*) ) )
         | (?<invalid>\S.*)
         """, RegexOptions.IgnorePatternWhitespace | RegexOptions.Multiline)]
     private static partial Regex Entry();

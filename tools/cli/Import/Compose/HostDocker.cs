@@ -1,5 +1,5 @@
+using OverlayNet.Contracts.Input;
 using OverlayNet.Kernel;
-using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import.Docker;
 
 namespace OverlayNet.Tools.Import.Compose;
@@ -42,9 +42,9 @@ internal sealed record HostDocker(IReadOnlyDictionary<string, string?> Bridges, 
     {
         try
         {
-            return File.ReadAllText(path);
+            return TextFile.Read(path, InputLimit.ConfigurationBytes);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (InputException)
         {
             return null;
         }

@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
 using static OverlayNet.Tools.Import.Consul.ConsulKeys;
 
@@ -19,8 +20,24 @@ internal sealed class ConsulImport(Imported into, string? network)
         ("token", "OverlayNet has no ACLs"), ("ports", "create a service for each named port"),
     ];
 
+    private readonly ImportedNames _names = new("service", into, keepUnderscores: true);
     private readonly List<Instance> _instances = [];
     private readonly List<(string? Host, MapNode Check)> _separateChecks = [];
+
+    /// <summary>A file in JSON or HCL.</summary>
+    /// <inheritdoc cref="Read(MapNode, string?)"/>
+    public void Read(string file, string text, string? host, List<Problem> problems)
+    {
+        IEnumerable<FileNode?> trees =
+            text.AsSpan().TrimStart() is ['{', ..] ? JsonTree.Read(file, text, problems) : new[] { HclTree.Read(file, text, problems) };
+        foreach (var tree in trees.OfType<FileNode>())
+        {
+            if (tree is MapNode map)
+                Read(map, host);
+            else
+                problems.Add(new Problem(tree.Place, "this JSON value is not a Consul definition", "write an object in { }"));
+        }
+    }
 
     /// <summary>An agent's configuration, or a definition as the API takes it.</summary>
     /// <param name="host">The address of the agent's host; null: unknown.</param>
@@ -48,8 +65,13 @@ internal sealed class ConsulImport(Imported into, string? network)
     public void Finish()
     {
         var byId = _instances.ToLookup(one => (one.Host, (string?)one.Id));
+        // Without their addresses, hosts are told apart only by their directories.
+        var byDirectory = _instances.ToLookup(one => (one.Host, (string?)one.Id, Path.GetDirectoryName(one.Definition.Place.File)));
         foreach (var (host, check) in _separateChecks)
-            AddSeparate(check, [.. byId[(host, Text(check, "serviceid"))]]);
+        {
+            var beside = byDirectory[(host, Text(check, "serviceid"), Path.GetDirectoryName(check.Place.File))];
+            AddSeparate(check, [.. beside.Any() ? beside : byId[(host, Text(check, "serviceid"))]]);
+        }
         into.Merge = true;
         if (_instances.Count > 0 && network is null)
             into.Add("networks", OwnNetwork,
@@ -57,7 +79,7 @@ internal sealed class ConsulImport(Imported into, string? network)
         foreach (var same in _instances.GroupBy(one => one.Name))
         {
             var pools = same.GroupBy(one => ConsulLabels.WriteTags([.. one.Tags.Order(StringComparer.Ordinal)])).ToList();
-            var common = same.Select(one => one.Tags).Aggregate((shared, tags) => [.. shared.Intersect(tags)]);
+            var common = same.Select(one => one.Tags).Aggregate((shared, tags) => [.. shared.Intersect(tags)]).ToHashSet();
             foreach (var pool in pools)
                 AddService([.. pool], common);
         }
@@ -78,6 +100,10 @@ internal sealed class ConsulImport(Imported into, string? network)
         }
         foreach (var (key, instead) in NotImported.Where(one => Find(definition, one.Key) is not null))
             into.Note(Find(definition, key)!.Place, $"setting '{key}' of service '{name}' is not imported", instead);
+        foreach (var (place, key, _) in List(definition, "meta").OfType<MapNode>().SelectMany(meta => meta.Entries)
+            .Where(entry => ConsulLabels.MetaKey(entry.Key) != entry.Key))
+            into.Rename(place, $"the metadata key '{key}'", ConsulLabels.MetaKey(key), "Consul does not allow it",
+                "check that no other key has that name");
         var (address, port) = (AddressOf(definition, name, host), Text(definition, "port") is { } given and not "0" ? given : null);
         var checks = List(definition, "check", "checks").OfType<MapNode>().Where(check => check.Entries.Count > 0)
             .Select(check => ImportedCheck.Read(check, address, port, into)).OfType<ImportedCheck>();
@@ -88,7 +114,8 @@ internal sealed class ConsulImport(Imported into, string? network)
     private string? AddressOf(MapNode definition, string name, string? host)
     {
         var own = Text(definition, "address");
-        if (own is not (null or "localhost") && !(IPAddress.TryParse(own, out var address) && IPAddress.IsLoopback(address)))
+        if (own?.ToLowerInvariant() is not (null or "localhost")
+            && !(IPAddress.TryParse(own, out var address) && IPAddress.IsLoopback(address)))
             return own;
         if (host is null)
             into.Note(definition.Place, $"'{name}' uses its Consul agent's address, which is not in the file",
@@ -98,29 +125,28 @@ internal sealed class ConsulImport(Imported into, string? network)
         return host;
     }
 
-    private void AddSeparate(MapNode check, List<Instance> named)
+    private void AddSeparate(MapNode check, List<Instance> owners)
     {
-        // Without their addresses, hosts are told apart only by their directories.
-        var owners = named.FindAll(one => Path.GetDirectoryName(one.Definition.Place.File) == Path.GetDirectoryName(check.Place.File));
         if (Text(check, "serviceid") is not { } id)
             into.Note(check.Place, "this check has no service_id, and checks of a whole host are not imported",
                 "make the host a node and register the check there, through /v1/agent/check/register");
-        else if (named.Count == 0)
+        else if (owners.Count == 0)
             into.Note(check.Place, $"this check is for service '{id}', which is not in its host's files", "import both files together");
-        foreach (var owner in owners.Count > 0 ? owners : named)
+        foreach (var owner in owners)
         {
+            into.Input.Budget.Repeat(check.Place, check);
             if (ImportedCheck.Read(check, owner.Address, owner.Port, into) is { } imported)
                 owner.Checks.Add(imported with { Id = imported.Id ?? imported.Name });
         }
     }
 
     /// <param name="commonTags">Those that all instances of this name have.</param>
-    private void AddService(List<Instance> pool, List<string> commonTags)
+    private void AddService(List<Instance> pool, HashSet<string> commonTags)
     {
         var first = pool[0];
         // Hosts may be imported one by one, and the first must not take the plain name for a replica.
         var own = first.Tags.FindAll(tag => ConsulLabels.IsRole(tag) || !commonTags.Contains(tag));
-        var name = into.Name("services", string.Join(' ', [first.Name, .. own]), underscores: true);
+        var name = _names.Add(own.Count > 0 ? null : first.Definition.Place, first.Name, string.Join(' ', own));
         if (own.Count > 0)
             into.Note(first.Definition.Place, $"instances of '{first.Name}' with the tags {string.Join(", ", own)} become service '{name}'",
                 $"the Consul API and DNS still list them as {first.Name}");

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Text.RegularExpressions;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
 using static OverlayNet.Tools.Import.Consul.ConsulKeys;
 
@@ -40,7 +41,7 @@ internal sealed partial record ImportedCheck(string Kind, List<(string Key, stri
         var isTtl = kind is null && address is null && Text(check, "ttl") is not null;
         var problem = kind is null && Text(check, "http") is not null ? "its URL is invalid or has credentials"
             : kind is null ? (isTtl ? null : "it needs an agent on the service's host")
-            : Unsupported.FirstOrDefault(key => Text(check, key) is not (null or "false")) is { } key ? $"'{key}' is not supported"
+            : Unsupported.FirstOrDefault(key => IsSet(Text(check, key))) is { } key ? $"'{key}' is not supported"
             : null;
         if (problem is not null)
         {
@@ -68,7 +69,7 @@ internal sealed partial record ImportedCheck(string Kind, List<(string Key, stri
     {
         if (Url().Match(Text(check, "http") ?? "") is { Success: true, Groups: var url })
         {
-            var (scheme, host) = (url[1].Value, url[2].Value.Trim('[', ']'));
+            var (scheme, host) = (url[1].Value.ToLowerInvariant(), url[2].Value.Trim('[', ']'));
             options.AddRange(HttpOptions(check, host));
             if (scheme == "https" && !into.IsTrue(Find(check, "tlsskipverify")))
                 options.Add("verify=yes");
@@ -87,7 +88,8 @@ internal sealed partial record ImportedCheck(string Kind, List<(string Key, stri
     {
         if (Text(check, "method") is { } method && !method.Equals("GET", StringComparison.OrdinalIgnoreCase))
             yield return $"method={method.ToUpperInvariant()}";
-        if ((Text(check, "tlsservername") ?? (IPAddress.TryParse(host, out _) || host == "localhost" ? null : host)) is { } name)
+        var isName = !IPAddress.TryParse(host, out _) && !host.Equals("localhost", StringComparison.OrdinalIgnoreCase);
+        if ((Text(check, "tlsservername") ?? (isName ? host : null)) is { } name)
             yield return $"host={name}";
         foreach (var (_, key, values) in List(check, "header").OfType<MapNode>().SelectMany(headers => headers.Entries))
         {
@@ -95,7 +97,7 @@ internal sealed partial record ImportedCheck(string Kind, List<(string Key, stri
                 yield return key.Equals("Host", StringComparison.OrdinalIgnoreCase) ? $"host={value.Text}" : $"header={key}: {value.Text}";
         }
         // Consul follows redirects, which a backend's check can only accept. 429 is a warning, which still gets traffic.
-        yield return Text(check, "disableredirects") == "true" ? "status=200-299,429" : "status=200-399,429";
+        yield return Booleans.Parse(Text(check, "disableredirects")) == true ? "status=200-299,429" : "status=200-399,429";
     }
 
     private static TimeSpan Duration(MapNode check, string key, TimeSpan max, Imported into)
@@ -107,6 +109,8 @@ internal sealed partial record ImportedCheck(string Kind, List<(string Key, stri
         return used;
     }
 
+    private static bool IsSet(string? value) => value?.ToLowerInvariant() is not (null or "false");
+
     private static string Format(TimeSpan duration) => Durations.FormatPortable((int)duration.TotalMilliseconds);
 
     private static string Count(MapNode check, string key) =>
@@ -114,7 +118,7 @@ internal sealed partial record ImportedCheck(string Kind, List<(string Key, stri
             ? Output.Text.Number(count)
             : "1";
 
-    [GeneratedRegex(@"^(https?)://(\[[^\]]+\]|[^:/?#@]+)(?::(\d+))?(?:/|$|(?=\?))([^#]*)")]
+    [GeneratedRegex(@"^((?i)https?)://(\[[^\]]+\]|[^:/?#@]+)(?::(\d+))?(?:/|$|(?=\?))([^#]*)")]
     private static partial Regex Url();
 
     [GeneratedRegex(@"^([^/]*):(\d+)(/.*)?$")]

@@ -1,4 +1,4 @@
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Docker;
 
@@ -21,6 +21,9 @@ internal sealed record Conversion(SourceApplication Source, IReadOnlyDictionary<
     public static Conversion Run(SourceApplication application, ExistingCluster cluster, Imported into, List<Problem> problems)
     {
         into.Set = application.Project is { } project ? DockerNames.Set(project) : null;
+        if (into.Set != application.Project && application.Services is [var first, ..])
+            into.Rename(first.Place, $"the project '{application.Project}'", into.Set!, "its name is not a DNS label",
+                "keep this 'name:' in the file, so that --prune finds the project's objects");
         if (!cluster.IsKnown && application.Networks.FirstOrDefault(network => network.Scope != NetworkScope.Project) is { } shared)
             into.Note(shared.Place, $"names on the shared network '{shared.Name}' were not compared with the cluster ({cluster.Failure})",
                 "if 'apply' reports a conflict with another project, repeat the import as root on a node of the cluster");

@@ -8,6 +8,8 @@ namespace OverlayNet.Tools.Import.Docker;
 /// <param name="snapshot">Null: the cluster could not be read, and counts as empty.</param>
 internal sealed class ExistingCluster(RegistrySnapshot? snapshot)
 {
+    private readonly ILookup<string, Network> _networks = (snapshot?.Networks ?? []).ToLookup(network => network.Name);
+
     public bool IsKnown => snapshot is not null;
 
     public string? Domain => snapshot?.ClusterDomain;
@@ -23,7 +25,7 @@ internal sealed class ExistingCluster(RegistrySnapshot? snapshot)
     /// <summary>The <c>name:</c> of the cluster file that created an object; null: none did.</summary>
     public static string? SetOf(IReadOnlyDictionary<string, string> labels) => labels.GetValueOrDefault(ApplyRequest.SetLabel);
 
-    public Network? Network(string name) => snapshot?.Networks.FirstOrDefault(network => network.Name == name);
+    public Network? Network(string name) => _networks[name].FirstOrDefault();
 
     /// <summary>What a new network's subnet must not overlap, each with its description.</summary>
     public IEnumerable<(IPNetwork Subnet, string User)> UsedSubnets()

@@ -13,12 +13,16 @@ internal static class MutualWaits
         var byName = (from service in checkedServices
                       from name in NamesOf(service)
                       select (name, service)).ToLookup(one => one.name, one => one.service, StringComparer.OrdinalIgnoreCase);
+        foreach (var service in services)
+            into.Input.Budget.Repeat(service.Place, service.HostUse.Names.Sum(name => Math.Max(0L, byName[name].Count() - 1)));
         var uses = (from service in checkedServices
+                    let inCheck = service.HostUse.CheckedNames!.ToHashSet(StringComparer.OrdinalIgnoreCase)
+                    let members = ListedBeside(service)
                     from name in service.HostUse.Names
                     from peer in byName[name]
                     where !ReferenceEquals(peer, service)
-                    select new Use(service, peer, service.HostUse.CheckedNames!.Contains(name, StringComparer.OrdinalIgnoreCase)
-                        || IsFellowMember(service, peer, name))).ToList();
+                    select new Use(service, peer, inCheck.Contains(name)
+                        || (members.Contains(name) && service.HostUse.Image is { } image && image == peer.HostUse.Image))).ToList();
         var certain = InCycles(uses.FindAll(use => use.IsWait));
         var possible = InCycles(uses.FindAll(use => !certain.Contains(use.From) && !certain.Contains(use.To)));
         foreach (var service in services.Where(certain.Contains))
@@ -40,24 +44,34 @@ internal static class MutualWaits
         return certain;
     }
 
-    /// <summary>Both run the same image, and one setting lists the peer beside the service itself.</summary>
-    private static bool IsFellowMember(SourceService service, SourceService peer, string peerName) =>
-        service.HostUse.Image is { } image && image == peer.HostUse.Image && service.HostUse.Lists.Any(hosts =>
-            hosts.Contains(peerName, StringComparer.OrdinalIgnoreCase)
-            && hosts.Intersect(NamesOf(service), StringComparer.OrdinalIgnoreCase).Any());
+    /// <summary>The hosts that a setting lists together with the service itself. With the same image, they form a cluster.</summary>
+    private static HashSet<string> ListedBeside(SourceService service)
+    {
+        var own = NamesOf(service).ToHashSet(StringComparer.OrdinalIgnoreCase);
+        return service.HostUse.Lists.Where(own.Overlaps).SelectMany(hosts => hosts).ToHashSet(StringComparer.OrdinalIgnoreCase);
+    }
 
     private static IEnumerable<string> NamesOf(SourceService service) =>
         service.Attachments.SelectMany(attachment => attachment.Aliases).Prepend(service.Name).Distinct();
 
     /// <summary>Drops the uses that begin or end a chain, until only cycles and what connects them remain.</summary>
-    private static HashSet<SourceService> InCycles(List<Use> uses)
+    private static HashSet<SourceService> InCycles(List<Use> uses) =>
+        [.. Trim(Trim(uses, use => use.From, use => use.To), use => use.To, use => use.From).Select(use => use.From)];
+
+    /// <summary>Drops the uses that start where none ends, until there are no more (Kahn's algorithm).</summary>
+    private static List<Use> Trim(List<Use> uses, Func<Use, SourceService> start, Func<Use, SourceService> end)
     {
-        while (true)
+        var (starting, ending) = (uses.ToLookup(start), uses.CountBy(end).ToDictionary());
+        var loose = new Queue<SourceService>(starting.Select(group => group.Key).Where(service => !ending.ContainsKey(service)));
+        while (loose.TryDequeue(out var service))
         {
-            var (users, used) = (uses.Select(use => use.From).ToHashSet(), uses.Select(use => use.To).ToHashSet());
-            if (uses.RemoveAll(use => !used.Contains(use.From) || !users.Contains(use.To)) == 0)
-                return users;
+            foreach (var next in starting[service].Select(end))
+            {
+                if (--ending[next] == 0)
+                    loose.Enqueue(next);
+            }
         }
+        return uses.FindAll(use => ending.GetValueOrDefault(start(use)) > 0);
     }
 
     /// <param name="IsWait">The health check itself uses the other, or both are members of one cluster.</param>

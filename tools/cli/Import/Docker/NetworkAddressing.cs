@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import.Docker;
@@ -13,12 +14,12 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
     // The registry's bounds: a subnet has room for a gateway, a node and a container.
     private const int ShortestPrefix = 8, HostBits = 3;
 
-    private readonly List<(IPNetwork Subnet, string User)> _used =
+    private readonly UsedSubnets _used = new(
     [
         .. "0.0.0.0/8 127.0.0.0/8 169.254.0.0/16 224.0.0.0/3 ::/8 fe80::/10 ff00::/8".Split(' ')
             .Select(range => (IPNetwork.Parse(range), $"the special-purpose range {range}")),
         .. cluster.UsedSubnets(),
-    ];
+    ]);
 
     /// <param name="existing">The cluster's network of this name, whose addressing cannot change.</param>
     public List<Setting?> Settings(SourceNetwork network, string name, Network? existing)
@@ -30,7 +31,8 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
         {
             six ??= wantsSix ? Generate(name, isSix: true) : null;
             // The registry would create an IPv6-only network, which Docker cannot use.
-            four ??= six is null ? null : Generate(name, isSix: false);
+            four ??= six is null ? null : Generate(name, isSix: false) ?? throw new InputException(network.Place,
+                $"no /24 in 10.104.0.0/13 is free for network '{name}'", "give the network an IPv4 subnet");
         }
         else if (wantsSix && existing is { Subnet4: { } subnet4, Subnet6: { } subnet6 })
         {
@@ -62,7 +64,7 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
             return null;
         if ((Obstacle(pool.Subnet, existing, isSix) ?? (existing is null ? Shortage(network, pool.Subnet) : null)) is not { } obstacle)
         {
-            _used.Add((pool.Subnet, $"network '{name}'"));
+            _used.Add(pool.Subnet, $"network '{name}'");
             if (isSix || existing is not null || pool.Range is not { } range || Shortage(network, range) is not { } shortage)
                 return pool;
             into.Note(pools[0].Place, $"the address range {range} is not imported: {shortage}",
@@ -85,7 +87,7 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
         var longest = (isSix ? 128 : 32) - HostBits;
         if (subnet.PrefixLength < ShortestPrefix || subnet.PrefixLength > longest)
             return $"its prefix length is not between {ShortestPrefix} and {longest}";
-        return UserOf(subnet) is { } user ? $"it overlaps {user}" : null;
+        return _used.UserOf(subnet) is { } user ? $"it overlaps {user}" : null;
     }
 
     /// <summary>Each service needs an address for its service VIP besides its container's, and so does each node.</summary>
@@ -98,9 +100,6 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
             ? $"it has {1 << hostBits} addresses, and the containers, their service VIPs and a node need {needed}"
             : null;
     }
-
-    private string? UserOf(IPNetwork subnet) =>
-        _used.Find(used => used.Subnet.Contains(subnet.BaseAddress) || subnet.Contains(used.Subnet.BaseAddress)).User;
 
     private Pool? Parse(SourcePool source)
     {
@@ -135,9 +134,9 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
             .Select(hash => isSix
                 ? new IPNetwork(new IPAddress([0xfd, .. hash[..5], .. new byte[10]]), 64)
                 : new IPNetwork(new IPAddress([10, (byte)(104 + hash[0] % 8), hash[1], 0]), 24))
-            .Where(subnet => UserOf(subnet) is null).Select(subnet => new Pool(subnet)).FirstOrDefault();
+            .Where(subnet => _used.UserOf(subnet) is null).Select(subnet => new Pool(subnet)).FirstOrDefault();
         if (free is not null)
-            _used.Add((free.Subnet, $"network '{name}'"));
+            _used.Add(free.Subnet, $"network '{name}'");
         return free;
     }
 
@@ -157,10 +156,11 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
             return null;
         for (var length = whole.PrefixLength + 1; length <= 32 - HostBits; length++)
         {
+            var occupied = statics.Select(address => Prefixes.Of(address, length)).ToHashSet();
             for (var part = (1u << (length - whole.PrefixLength)); part-- > 0;)
             {
                 var range = new IPNetwork(Address4(Number(whole.BaseAddress) + (part << (32 - length))), length);
-                if (!statics.Exists(range.Contains))
+                if (!occupied.Contains(range))
                     return Noted(range);
             }
         }

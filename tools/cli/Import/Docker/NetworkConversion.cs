@@ -1,5 +1,6 @@
 using System.Globalization;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import.Docker;
@@ -24,9 +25,13 @@ internal sealed class NetworkConversion(ExistingCluster cluster, Imported into, 
     {
         // Several keys of a Compose file may name one network.
         var networks = all.GroupBy(network => network.Name).Select(same => same.MinBy(network => network.Scope)!).ToList();
-        var names = new Dictionary<string, string>();
+        var (names, taken) = (new Dictionary<string, string>(), new HashSet<string>());
         foreach (var network in networks.OrderBy(network => DockerNames.Network(network.Name) != network.Name))
-            names[network.Name] = Name(network, names.Values);
+        {
+            if (!taken.Add(names[network.Name] = Name(network, taken)))
+                problems.Add(new Problem(network.Place, $"the network '{network.Name}' and another would be named '{names[network.Name]}'",
+                    "rename one of the two"));
+        }
         var converted = new Dictionary<string, ConvertedNetwork>();
         var defined = new List<FileObject>();
         foreach (var network in networks)
@@ -45,15 +50,16 @@ internal sealed class NetworkConversion(ExistingCluster cluster, Imported into, 
         return converted;
     }
 
-    private string Name(SourceNetwork network, IEnumerable<string> taken)
+    private string Name(SourceNetwork network, HashSet<string> taken)
     {
         var plain = DockerNames.Network(network.Name);
         var hashed = DockerNames.WithHash(plain, network.Name);
-        if (cluster.Network(hashed) is null && !taken.Contains(plain) && !IsAnother(cluster.Network(plain), network))
-            return plain;
-        into.Note(network.Place, $"the network '{network.Name}' is named '{hashed}', because '{plain}' is another network",
-            $"use the name '{hashed}' in commands");
-        return hashed;
+        var (name, reason) = cluster.Network(hashed) is null && !taken.Contains(plain) && !IsAnother(cluster.Network(plain), network)
+            ? (plain, "its name is not valid in the cluster")
+            : (hashed, $"'{plain}' is another network");
+        if (name != network.Name)
+            into.Rename(network.Place, $"the network '{network.Name}'", name, reason);
+        return name;
     }
 
     private static bool IsAnother(Network? existing, SourceNetwork network)

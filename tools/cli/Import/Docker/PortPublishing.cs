@@ -9,8 +9,27 @@ namespace OverlayNet.Tools.Import.Docker;
 internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnumerable<Service> foreign, int maxPorts, Imported into)
 {
     private const int DnsPort = 53;
-    private const string AllIPv4 = "0.0.0.0", AllIPv6 = "::";
+    private const string AllIPv4 = "0.0.0.0", AllIPv6 = "::", AnyAddress = "*";
     private readonly HashSet<string> _notedNetworks = [];
+
+    // Each port is under its protocol and address, and under its protocol and AnyAddress.
+    private readonly Dictionary<(string Protocol, string Address), PortIndex<(SourceService Service, SourcePort Port)>> _own = (
+        from service in services
+        from port in service.Ports.DistinctBy(port => $"{port}")
+        where port.Published is not null
+        from address in new[] { port.IsOnAllAddresses ? AllIPv4 : port.Address!, AnyAddress }
+        group (service, port) by (port.Protocol, address)).ToDictionary(
+            same => same.Key, same => new PortIndex<(SourceService Service, SourcePort Port)>(same, one => one.Port.Published!.Value));
+
+    private readonly PortIndex<(Service Service, ServicePort Port)> _foreign = new(
+        from service in foreign from port in service.Ports where port.Published != 0 select (service, port),
+        one => new PortRange(one.Port.Published, one.Port.Published + one.Port.Count - 1));
+
+    private readonly ILookup<(SourceService, PortRange?, string), string> _wildcards = (
+        from service in services
+        from port in service.Ports
+        where port.IsOnAllAddresses
+        select (Key: (service, port.Published, port.TargetSpec), port.Address)).Distinct().ToLookup(one => one.Key, one => one.Address);
 
     /// <param name="entry">The network that ports are published through; null: the service is only on internal networks.</param>
     public (List<SourcePort> Moved, List<SourcePort> Kept, bool IsHostMode) Split(SourceService service, ConvertedNetwork? entry)
@@ -50,16 +69,15 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
                 "start, because the node's resolver has port 53 on 169.254.53.53"
             : $"keep it in the container's ports (-p {port}), where it applies to the container's own host";
 
-    private (Service Service, int Port)? Holder(SourcePort port) => (
-        from other in foreign
-        from used in other.Ports
-        where PortSyntax.Mapping($"{port}", out _)?.Overlaps(used) == true
-        select ((Service, int)?)(other, Math.Max(used.Published, port.Published!.Value.First))).FirstOrDefault();
+    private (Service Service, int Port)? Holder(SourcePort port) =>
+        port.Published is { } range && PortSyntax.Mapping($"{port}", out _) is { } mapping
+        && _foreign.Overlapping(range).FirstOrDefault(used => mapping.Overlaps(used.Port)) is ({ } service, var held)
+            ? (service, Math.Max(held.Published, range.First))
+            : null;
 
     /// <summary>The address that the service publishes a port on; null: on all that the network can serve.</summary>
-    private static string? ScopeOf(SourceService service, SourcePort port, ConvertedNetwork entry) => port.IsOnAllAddresses
-        && ((port.Address == AllIPv4 && !entry.HasIPv6) || service.Ports.Any(same => same.IsOnAllAddresses && same.Address != port.Address
-            && (same.Protocol, same.Published, same.Target) == (port.Protocol, port.Published, port.Target)))
+    private string? ScopeOf(SourceService service, SourcePort port, ConvertedNetwork entry) => port.IsOnAllAddresses
+        && ((port.Address == AllIPv4 && !entry.HasIPv6) || _wildcards[(service, port.Published, port.TargetSpec)].Count() > 1)
             ? null
             : port.Address;
 
@@ -80,10 +98,10 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
         if (!entry.HasIPv6 && ScopeOf(service, port, entry)?.Contains(':', StringComparison.Ordinal) == true)
             return $"network '{entry.Name}' has no IPv6";
         // Entries for one mapping in IPv4 and in IPv6 are no conflict, and neither are entries on two different addresses.
-        return services.Any(other => other.Ports.Any(used => used.Protocol == port.Protocol && used.Published?.Overlaps(published) == true
-            && (used.IsOnAllAddresses || port.IsOnAllAddresses || used.Address == port.Address)
-            && !(other == service && used.IsOnAllAddresses == port.IsOnAllAddresses && used.Published == published
-                && used.Target == port.Target)))
+        string[] rivals = port.IsOnAllAddresses ? [AnyAddress] : [AllIPv4, port.Address!];
+        return rivals.SelectMany(address => _own.GetValueOrDefault((port.Protocol, address))?.Overlapping(published) ?? [])
+            .Any(used => used.Service != service
+                || (used.Port.IsOnAllAddresses, used.Port.Published, used.Port.Target) != (port.IsOnAllAddresses, published, port.Target))
             ? $"another entry also publishes port {published}"
             : null;
     }

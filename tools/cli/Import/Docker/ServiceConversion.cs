@@ -1,29 +1,44 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Docker;
 
 /// <summary>Describes each service on each of its networks, under names that no other service has there.</summary>
 internal sealed class ServiceConversion
 {
-    // The registry's limits (docs/sizing.md).
-    private const int MaxAliases = 1024, MaxPorts = 4096;
+    // For each client and pair of networks. The remedy is the same for all.
+    private const int MaxClashNotes = 10;
 
     private readonly SourceApplication _application;
     private readonly IReadOnlyDictionary<string, ConvertedNetwork> _networks;
     private readonly Imported _into;
     private readonly string? _domain;
 
-    // The cluster's services that an earlier import of this application created, and all others; by network.
-    private readonly ILookup<string, Service> _own, _foreign;
+    // The cluster's services that an earlier import of this application created, and all others.
+    private readonly HashSet<(string Network, string Name)> _own;
+    private readonly List<Service> _foreign;
+
+    // By network: the names and aliases of those others, and the ones that this application asks for, with the number of services.
+    private readonly Dictionary<string, HashSet<string>> _foreignNames;
+    private readonly Dictionary<string, Dictionary<string, int>> _wanted;
+    private readonly Dictionary<(string Network, string Other), List<string>> _clashes = [];
+
     private readonly Dictionary<SourceService, string> _names = [];
+    private readonly HashSet<(string Network, string Name)> _placed = [];
+    private readonly HashSet<string> _plainNames, _claimed = [], _taken = [];
 
     public ServiceConversion(SourceApplication application, IReadOnlyDictionary<string, ConvertedNetwork> networks,
         ExistingCluster cluster, Imported into)
     {
         (_application, _networks, _into, _domain) = (application, networks, into, cluster.Domain);
-        var existing = cluster.Services.ToLookup(entry => IsOwn(entry.Network, entry.Service));
-        _own = existing[true].ToLookup(entry => entry.Network, entry => entry.Service);
-        _foreign = existing[false].ToLookup(entry => entry.Network, entry => entry.Service);
+        var existing = ByOwnership(cluster);
+        _own = [.. existing[true].Select(entry => (entry.Network, entry.Service.Name))];
+        _foreign = [.. existing[false].Select(entry => entry.Service)];
+        _foreignNames = existing[false].GroupBy(entry => entry.Network, entry => entry.Service)
+            .ToDictionary(same => same.Key, same => same.SelectMany(service => service.Aliases.Append(service.Name)).ToHashSet());
+        _wanted = application.Services.SelectMany(WantedAliases).GroupBy(aliases => aliases.Key)
+            .ToDictionary(same => same.Key, same => same.SelectMany(aliases => aliases).CountBy(alias => alias).ToDictionary());
+        _plainNames = [.. application.Services.Select(service => DockerNames.Service(service.Name))];
     }
 
     public List<ConvertedService> Convert()
@@ -32,8 +47,12 @@ internal sealed class ServiceConversion
         var withoutVip = MutualWaits.Find(_application.Services, _into);
         foreach (var service in _application.Services.Except(withoutVip)
             .OrderBy(service => DockerNames.Service(service.Name) != service.Name))
-            _names[service] = Name(service);
-        var publishing = new PortPublishing(_application.Services, _foreign.SelectMany(services => services), MaxPorts, _into);
+        {
+            var name = _names[service] = Name(service);
+            _taken.Add(name);
+            _placed.UnionWith(NetworksOf(service).Select(network => (network.Name, name)));
+        }
+        var publishing = new PortPublishing(_application.Services, _foreign, InputLimit.Ports.Max, _into);
         return [.. _application.Services.Select(service => withoutVip.Contains(service)
             ? new ConvertedService(service, null, service.Ports, new SelfResolution(null, []), SearchFirst(service))
             : Convert(service, publishing))];
@@ -48,12 +67,17 @@ internal sealed class ServiceConversion
         var labels = SourceLabels.Convert(service.Labels, _into);
         var targets = moved.Select(port => port.TargetSpec).ToList();
         var ownNames = new List<string> { service.Name };
+        var (wanted, copies) = (WantedAliases(service), networks.Count - 1L);
+        _into.Input.Budget.Repeat(service.Place, copies * (labels.Count + targets.Count + service.Exposed.Count),
+            copies * labels.Sum(label => label.Key.Length + label.Value.Length));
         foreach (var network in networks)
         {
-            var aliases = Aliases(service, network.Name).Take(MaxAliases).ToList();
+            var aliases = Aliases(service, network.Name, wanted[network.Name]).ToList();
+            InputLimit.Aliases.Check(service.Place, aliases.Count);
             ownNames.AddRange(aliases);
             var ports = (network == entry ? moved.Select(port => $"{port}") : targets)
-                .Concat(service.Exposed.Except(targets)).Take(MaxPorts).ToList();
+                .Concat(service.Exposed.Except(targets)).ToList();
+            InputLimit.Ports.Check(service.Place, ports.Count);
             _into.Add("services", _names[service],
             [
                 new("network", network.Name),
@@ -76,12 +100,12 @@ internal sealed class ServiceConversion
     private List<string> SearchFirst(SourceService client)
     {
         var networks = NetworksOf(client).Select(network => network.Name).ToList();
+        var shared = networks.FindAll(_foreignNames.ContainsKey);
+        _into.Input.Budget.Repeat(client.Place, (long)networks.Count * shared.Count);
         var clashes = (
             from network in networks
-            from service in _application.Services
-            where NetworksOf(service).Any(joined => joined.Name == network)
-            from name in WantedAliases(service, network)
-            where !IsForeign(network, name) && networks.Exists(other => IsForeign(other, name))
+            from other in shared
+            from name in Clashes(network, other)
             select (Network: network, Name: name)).ToList();
         foreach (var (network, name) in clashes)
             _into.Note(client.Place, $"service '{client.Name}' also sees another project's service named '{name}'",
@@ -91,6 +115,14 @@ internal sealed class ServiceConversion
         return [.. clashes.Select(clash => $"{clash.Network}.{_domain}").Distinct()];
     }
 
+    private List<string> Clashes(string network, string other)
+    {
+        var (ours, theirs) = (_wanted[network], _foreignNames[other]);
+        var both = ours.Count <= theirs.Count ? ours.Keys.Where(theirs.Contains) : theirs.Where(ours.ContainsKey);
+        return _clashes.GetValueOrDefault((network, other))
+            ?? (_clashes[(network, other)] = [.. both.Where(name => !IsForeign(network, name)).Take(MaxClashNotes)]);
+    }
+
     /// <summary>
     /// One name serves all networks of a service, because a container's label applies to all of them: with a second name in the label, the
     /// container would join the other project's service on the shared network.
@@ -98,31 +130,30 @@ internal sealed class ServiceConversion
     private string Name(SourceService service)
     {
         var plain = DockerNames.Service(service.Name);
-        var isFirstClaim = _names.Keys.All(other => DockerNames.Service(other.Name) != plain);
+        var isFirstClaim = _claimed.Add(plain);
         var qualified = isFirstClaim && !_application.HasGlobalServiceNames ? $"{service.Project}_{service.Name}" : service.Name;
         var fallbacks = new[] { DockerNames.Service(qualified), DockerNames.WithHash(plain, $"{service.Project}/{service.Name}") }
-            .Where(name => IsFree(name) && !_application.Services.Any(other => DockerNames.Service(other.Name) == name)).ToList();
+            .Where(name => IsFree(name) && !_plainNames.Contains(name)).ToList();
         // A service that was renamed keeps its name after the clash has ended, because its containers' labels have that name.
-        var chosen = fallbacks.Find(name => NetworksOf(service).Any(network => _own[network.Name].Any(own => own.Name == name)))
-            ?? (IsFree(plain) ? plain : fallbacks.FirstOrDefault(plain));
-        if (!chosen.Equals(service.Name, StringComparison.OrdinalIgnoreCase))
-            _into.Note(service.Place, $"service '{service.Name}' is named '{chosen}', because " +
-                (chosen == plain ? "its name is not valid for a service" : $"another service took the name '{plain}' first"),
+        var chosen = fallbacks.Find(name => NetworksOf(service).Any(network => _own.Contains((network.Name, name))))
+            ?? (IsFree(plain) ? plain : fallbacks.FirstOrDefault())
+            ?? throw new InputException(service.Place, $"service '{service.Name}' and another would be named '{plain}'", "rename one");
+        if (chosen != service.Name)
+            _into.Rename(service.Place, $"service '{service.Name}'", chosen,
+                chosen == plain ? "its name is not valid for a service" : $"another service took the name '{plain}' first",
                 $"use '{chosen}' to reach its service VIP from every network");
         return chosen;
 
-        bool IsFree(string name) => !_names.ContainsValue(name) && !NetworksOf(service).Any(network => IsForeign(network.Name, name));
+        bool IsFree(string name) => !_taken.Contains(name) && !NetworksOf(service).Any(network => IsForeign(network.Name, name));
     }
 
-    private IEnumerable<string> Aliases(SourceService service, string network)
+    private IEnumerable<string> Aliases(SourceService service, string network, IEnumerable<string> wanted)
     {
-        var others = _application.Services.Where(other => other != service && NetworksOf(other).Any(on => on.Name == network)).ToList();
-        foreach (var alias in WantedAliases(service, network).Where(alias => alias != _names[service]))
+        foreach (var alias in wanted.Where(alias => alias != _names[service]))
         {
             var isOwnName = alias.Equals(service.Name, StringComparison.OrdinalIgnoreCase);
             var obstacle = DockerNames.Service(alias) != alias ? "a service's alias must be a single DNS label"
-                : IsForeign(network, alias)
-                    || others.Exists(other => _names.GetValueOrDefault(other) == alias || WantedAliases(other, network).Contains(alias))
+                : IsForeign(network, alias) || _placed.Contains((network, alias)) || _wanted[network][alias] > 1
                     ? "another service has this name there"
                     : null;
             if (obstacle is null)
@@ -134,20 +165,30 @@ internal sealed class ServiceConversion
         }
     }
 
-    private IEnumerable<string> WantedAliases(SourceService service, string network) =>
-        service.Attachments.Where(attachment => _networks[attachment.Network.Name].Name == network)
-            .SelectMany(attachment => attachment.Aliases).Prepend(service.Name).Select(alias => alias.ToLowerInvariant()).Distinct();
+    /// <summary>By network, with the service's own name.</summary>
+    private ILookup<string, string> WantedAliases(SourceService service) => (
+        from attachment in service.Attachments
+        from alias in attachment.Aliases.Prepend(service.Name)
+        select (Network: _networks[attachment.Network.Name].Name, Alias: alias.ToLowerInvariant()))
+        .Distinct().ToLookup(one => one.Network, one => one.Alias);
 
     private IEnumerable<ConvertedNetwork> NetworksOf(SourceService service) =>
         service.Attachments.Select(attachment => _networks[attachment.Network.Name]).Distinct();
 
-    private bool IsForeign(string network, string name) =>
-        _foreign[network].Any(other => other.Name == name || other.Aliases.Contains(name));
+    private bool IsForeign(string network, string name) => _foreignNames.GetValueOrDefault(network)?.Contains(name) == true;
 
-    /// <summary>A service that no named file created counts only if its name cannot mean another project's service.</summary>
-    private bool IsOwn(string network, Service existing) => ExistingCluster.SetOf(existing.Labels) is { } set
-        ? set == _into.Set || _application.Services.Any(service => service.Project is { } project && DockerNames.Set(project) == set)
-        : _application.Services.Any(service => DockerNames.Service(service.Name) == existing.Name && service.Attachments.Any(
-            attachment => _networks[attachment.Network.Name].Name == network
-                && (_application.HasGlobalServiceNames || attachment.Network.Scope == NetworkScope.Project)));
+    /// <summary>A service that no named file created is the application's only if its name cannot mean another project's.</summary>
+    private ILookup<bool, (string Network, Service Service)> ByOwnership(ExistingCluster cluster)
+    {
+        HashSet<string?> sets =
+            [_into.Set, .. _application.Services.Select(service => service.Project).OfType<string>().Distinct().Select(DockerNames.Set)];
+        var unambiguous = (
+            from service in _application.Services
+            from attachment in service.Attachments
+            where _application.HasGlobalServiceNames || attachment.Network.Scope == NetworkScope.Project
+            select (_networks[attachment.Network.Name].Name, DockerNames.Service(service.Name))).ToHashSet();
+        return cluster.Services.ToLookup(entry => ExistingCluster.SetOf(entry.Service.Labels) is { } set
+            ? sets.Contains(set)
+            : unambiguous.Contains((entry.Network, entry.Service.Name)));
+    }
 }

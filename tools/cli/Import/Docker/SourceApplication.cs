@@ -1,5 +1,5 @@
 using System.Net;
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Docker;
 
@@ -67,6 +67,9 @@ internal sealed record SourceService(Place Place, string Key, string Name, strin
 
     /// <summary>Empty for Swarm, where a service's name has always meant its VIP.</summary>
     public SourceHostUse HostUse { get; init; } = new([], CanSetHostName: false);
+
+    // Services are the keys of many tables, and the default hash visits every property.
+    public override int GetHashCode() => Name.GetHashCode(StringComparison.Ordinal);
 }
 
 /// <param name="Names">What a service's containers use as hosts, except the names that their /etc/hosts has already.</param>

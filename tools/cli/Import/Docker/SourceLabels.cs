@@ -1,5 +1,5 @@
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Docker;
 

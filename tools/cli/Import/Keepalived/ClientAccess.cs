@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Files;
@@ -12,7 +13,7 @@ namespace OverlayNet.Tools.Import.Keepalived;
 /// </summary>
 /// <param name="nodes">All keepalived hosts.</param>
 internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, IReadOnlyList<HostFirewall> firewalls,
-    IReadOnlyList<VirtualRouter> routers)
+    ILookup<IPAddress, VirtualRouter> routers)
 {
     private const int ClientPort = 50000;
 
@@ -142,8 +143,7 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
         }
     }
 
-    private IEnumerable<HostInstance> InstancesWith(IPAddress address) =>
-        routers.Where(router => router.Has(address)).SelectMany(router => router.Hosts);
+    private IEnumerable<HostInstance> InstancesWith(IPAddress address) => routers[address].SelectMany(router => router.Hosts);
 
     private Setting Closed(Place place, string reason)
     {

@@ -1,7 +1,7 @@
 using System.Text.Json;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Diagnosis.Firewall;
-using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import.Keepalived;
 
@@ -57,7 +57,7 @@ internal sealed record HostFirewall(string Node, Ruleset Ruleset, string? Listin
     /// <summary>Without counters. A line that would be skipped is a problem, because it may be the one that blocks clients.</summary>
     private static string Normalized(string file, string text, List<Problem> problems)
     {
-        var lines = text.Replace('\t', ' ').ReplaceLineEndings("\n").Split('\n', StringSplitOptions.TrimEntries);
+        var lines = new TextLines(file, text, InputLimit.Items).All().Select(line => line.Text.Replace('\t', ' ').Trim()).ToArray();
         HashSet<string>? chains = null;
         for (var i = 0; i < lines.Length; i++)
         {

@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Output;
 
@@ -85,7 +86,7 @@ internal sealed class HostInstance
         if (DropsPackets)
             _into.Note(accept?.Place ?? Place, $"with no_accept or vrrp_strict, the host does not answer on the addresses of '{Name}'",
                 "'no-accept' does the same on every node; to let programs on the nodes answer there, remove it from the file");
-        var group = _host.SyncGroups.FirstOrDefault(group => group.In("group").Any(member => member.Words.Contains(Name)));
+        var group = _host.SyncGroups[Name].FirstOrDefault();
         Group = group is null ? null : group.Value ?? "group";
         Tracks.AddRange(new Tracking(_host, _into).Of(_instance, group, Interface, isOwner));
         Scripts.AddRange(new[] { _instance, group }.OfType<Statement>().SelectMany(owner => Notifications.Of(owner, _host, _into)));
@@ -99,6 +100,7 @@ internal sealed class HostInstance
 
     private void ReadAddresses(string block, List<string> list)
     {
+        var seen = new HashSet<string>();
         foreach (var line in _instance.In(block))
         {
             if (AddressOf(line) is null)
@@ -109,7 +111,7 @@ internal sealed class HostInstance
                     "it is not imported; to use it, add it to 'addresses'");
                 continue;
             }
-            if (list.Contains(line.Keyword))
+            if (!seen.Add(line.Keyword))
                 _into.Note(line.Place, $"{line.Keyword} is listed twice", "the duplicate is ignored");
             else
                 list.Add(line.Keyword);

@@ -1,5 +1,6 @@
+using System.Net;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Import.Keepalived;
@@ -11,6 +12,9 @@ internal sealed class KeepalivedImport(Imported into)
     private readonly List<VirtualRouter> _routers = [];
     private readonly List<HostFile> _hosts = [];
 
+    // The positions in _routers, by VRID with an address and by VRID with the instance's name and interface.
+    private readonly Dictionary<(string Vrid, object Key), List<int>> _candidates = [];
+
     /// <param name="node">The host that the file is of: its priorities are that node's, and conditional lines are compared with its
     /// name.</param>
     public void Read(string node, string file, string text, List<Problem> problems)
@@ -20,10 +24,19 @@ internal sealed class KeepalivedImport(Imported into)
         var tree = Statement.Tree(lines.Lines, problems);
         var host = new HostFile(node, tree);
         _hosts.Add(host);
+        var known = _routers.Count;
         foreach (var instance in tree.All("vrrp_instance").Select(block => HostInstance.Read(block, host, into)).OfType<HostInstance>())
         {
-            if (!_routers.Exists(router => router.TryJoin(instance)))
+            var candidates = KeysOf(instance, instance.Addresses.Select(VirtualRouter.AddressOf))
+                .SelectMany(key => _candidates.GetValueOrDefault(key, [])).Order().ToList();
+            into.Input.Budget.Repeat(instance.Place, candidates.Count);
+            if (!candidates.Exists(index => _routers[index].TryJoin(instance)))
                 _routers.Add(new VirtualRouter(instance, into));
+        }
+        for (var index = known; index < _routers.Count; index++)
+        {
+            foreach (var key in KeysOf(_routers[index].First, _routers[index].Addresses))
+                (_candidates.GetValueOrDefault(key) ?? (_candidates[key] = [])).Add(index);
         }
     }
 
@@ -36,19 +49,30 @@ internal sealed class KeepalivedImport(Imported into)
         var servers = new VirtualServers(into, network);
         foreach (var host in _hosts)
             servers.Read(host.Tree);
-        servers.Finish(_routers, new ClientAccess(into, _hosts.ConvertAll(host => host.Node), firewalls, _routers));
-        foreach (var (index, router) in _routers.Index())
-        {
-            var (instance, earlier) = (router.First, _routers[..index].ConvertAll(other => other.First));
-            if (earlier.Find(other => (other.Vrid, other.Interface, other.IsIPv6) == (instance.Vrid, instance.Interface, instance.IsIPv6))
-                is { } rival)
-                into.Note(instance.Place, $"instances '{rival.Name}' and '{instance.Name}' have the same VRID on {instance.Interface}",
-                    "list the addresses of both in one floating VIP, or change one VRID");
-            var name = into.Name("vips", instance.Name + (earlier.Exists(other => other.Name == instance.Name) ? $" {index + 1}" : ""));
-            into.Add("vips", name, router.Settings(router.Group is null ? router : _routers.First(one => one.Group == router.Group)));
-        }
+        var byAddress = _routers.SelectMany(router => router.Addresses, (router, address) => (router, address))
+            .ToLookup(one => one.address, one => one.router);
+        servers.Finish(byAddress, new ClientAccess(into, _hosts.ConvertAll(host => host.Node), firewalls, byAddress));
+        AddVips();
         _hosts.ForEach(host => Unsupported.Report(host.Tree, into));
     }
+
+    private void AddVips()
+    {
+        var (names, groupNames) = (new ImportedNames("vip", into), new ImportedNames("group", into));
+        var (groups, byVrid) = (_routers.ToLookup(router => router.Group), new Dictionary<(string, string, bool), string>());
+        foreach (var (index, router) in _routers.Index())
+        {
+            var instance = router.First;
+            if ((instance.Vrid, instance.Interface, instance.IsIPv6) is var key && !byVrid.TryAdd(key, instance.Name))
+                into.Note(instance.Place, $"instances '{byVrid[key]}' and '{instance.Name}' have the same VRID on {instance.Interface}",
+                    "list the addresses of both in one floating VIP, or change one VRID");
+            into.Add("vips", names.Add(instance.Place, instance.Name, names.Has(instance.Name) ? Text.Number(index + 1) : ""),
+                router.Settings(router.Group is null ? router : groups[router.Group].First(), groupNames));
+        }
+    }
+
+    private static IEnumerable<(string Vrid, object Key)> KeysOf(HostInstance instance, IEnumerable<IPAddress> addresses) =>
+        addresses.Append<object>((instance.Name, instance.Interface)).Select(key => (instance.Vrid, key));
 
     /// <summary>keepalived's times are seconds with an optional fraction, and never have a unit.</summary>
     public static int? Milliseconds(string? seconds) =>

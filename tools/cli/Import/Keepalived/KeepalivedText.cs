@@ -1,9 +1,7 @@
 using System.Globalization;
-using System.IO.Enumeration;
 using System.Text;
 using System.Text.RegularExpressions;
-using OverlayNet.Contracts;
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Keepalived;
 
@@ -17,126 +15,126 @@ internal sealed record ConfigurationLine(Place Place, string Text);
 /// <param name="id">keepalived's <c>--config-id</c>, which conditional lines are compared with.</param>
 internal sealed partial class KeepalivedText(string id, Imported notes)
 {
-    private const int MostDepth = 32, MostLines = 200_000;
-    private readonly Dictionary<string, string> _parameters = new() { ["_HASH"] = "#", ["_BANG"] = "!" };
+    private readonly Dictionary<string, string> _parameters = new() { ["_HASH"] = "#", ["_BANG"] = "!", ["_INSTANCE"] = id };
+    private readonly FilePatterns _patterns = new(notes.Input.Budget);
+    private readonly InputBudget _budget = notes.Input.Budget;
 
     public List<ConfigurationLine> Lines { get; } = [];
 
-    public void Read(string file, string text, int depth = 0)
+    /// <exception cref="InputException">It includes itself, or exceeds a limit.</exception>
+    public void Read(string file, string text) => notes.Input.Include(file, new Place(file, 1, 1), () => ReadLines(file, text, 0));
+
+    private static string DirectoryOf(string file) => Path.GetDirectoryName(Path.GetFullPath(file)) ?? "/";
+
+    private void ReadLines(string file, string text, int depth)
     {
-        var folder = Path.GetDirectoryName(Path.GetFullPath(file)) ?? "/";
-        _parameters["_PWD"] = folder;
-        _parameters["_INSTANCE"] = id;
-        var lines = text.ReplaceLineEndings("\n").Split('\n');
-        for (var number = 0; number < lines.Length; number++)
+        _parameters["_PWD"] = DirectoryOf(file);
+        using var lines = new TextLines(file, text, InputLimit.Items).All().GetEnumerator();
+        while (lines.MoveNext())
         {
-            var line = WithoutComment(lines[number]).Trim();
-            var place = new Place(file, number + 1, lines[number].Length - lines[number].TrimStart().Length + 1);
-            if (Include().Match(line) is { Success: true } include)
-            {
-                IncludeAll(place, folder, include.Groups[1].Value.Trim('"'), depth);
-                _parameters["_PWD"] = folder;
-                continue;
-            }
+            var (place, line) = (lines.Current.Place, Content(lines.Current));
             // A definition of several lines: each but the last ends in a backslash.
             if (line.EndsWith('\\') && Definition().IsMatch(Conditional(line) ?? ""))
             {
-                var all = new List<string> { line[..^1].TrimEnd() };
-                while (++number < lines.Length)
-                {
-                    var next = WithoutComment(lines[number]).Trim();
-                    all.Add(next.TrimEnd('\\').TrimEnd());
-                    if (!next.EndsWith('\\'))
-                        break;
-                }
-                line = string.Join('\n', all);
+                var all = new List<string> { line };
+                while (all[^1].EndsWith('\\') && lines.MoveNext())
+                    all.Add(Content(lines.Current));
+                line = string.Join('\n', all.Select(part => part.TrimEnd('\\').TrimEnd()));
             }
-            Take(place, line, 0);
+            Take(place, line, depth);
         }
     }
 
-    private void IncludeAll(Place place, string folder, string pattern, int depth)
+    private string Content((Place Place, string Text) line)
     {
-        if (depth > MostDepth)
-        {
-            notes.Note(place, "this file includes itself", "remove the circular include");
-            return;
-        }
-        var files = Glob(Path.Combine(folder, pattern)).ToList();
+        var text = WithoutComment(line.Text);
+        // keepalived takes such a character for part of a word, so the running configuration may differ from the imported one.
+        if (PastedText.InText(line.Place, text.AsSpan(0, text.IndexOf('"') is >= 0 and var quote ? quote : text.Length)) is { } pasted)
+            notes.Note(pasted.Place, pasted.Message, pasted.Remedy);
+        return text.Trim();
+    }
+
+    private void IncludeAll(Place place, string pattern, int depth)
+    {
+        var files = _patterns.Find(place, DirectoryOf(place.File), pattern);
         if (files.Count == 0)
             notes.Note(place, $"no file matches the include pattern {pattern}",
                 "run the import on the host that has the files, or ignore this note if they are not needed");
         foreach (var file in files)
-            Read(file, SavedText.Read(File.ReadAllBytes(file)), depth + 1);
-    }
-
-    /// <summary>Files by a path with wildcards in any of its parts, and with <c>{a,b}</c>.</summary>
-    internal static IEnumerable<string> Glob(string path)
-    {
-        if (Braces().Match(path) is { Success: true } braces)
-            return braces.Groups[1].Value.Split(',').SelectMany(
-                choice => Glob(path[..braces.Index] + choice + path[(braces.Index + braces.Length)..])).Distinct();
-        IEnumerable<string> found = ["/"];
-        var parts = path.Split('/', StringSplitOptions.RemoveEmptyEntries);
-        for (var at = 0; at < parts.Length; at++)
         {
-            var (part, isLast) = (parts[at], at == parts.Length - 1);
-            found = part.IndexOfAny(['*', '?', '[']) < 0
-                ? found.Select(folder => Path.Combine(folder, part)).Where(next => isLast ? File.Exists(next) : Directory.Exists(next))
-                : found.SelectMany(folder => (isLast ? Directory.EnumerateFiles(folder) : Directory.EnumerateDirectories(folder))
-                    .Where(next => Path.GetFileName(next)[0] != '.' && FileSystemName.MatchesSimpleExpression(part, Path.GetFileName(next),
-                        ignoreCase: false)).Order(StringComparer.Ordinal));
+            var text = notes.Input.Read(file, place);
+            notes.Input.CountUse(file, place);
+            notes.Input.Include(file, place, () => ReadLines(file, text, depth + 1));
         }
-        return found;
+        _parameters["_PWD"] = DirectoryOf(place.File);
     }
 
+    /// <param name="depth">The number of includes, sequences and parameters that the line comes from.</param>
     private void Take(Place place, string line, int depth)
     {
-        if (depth > MostDepth || Lines.Count > MostLines)
-        {
-            notes.Note(place,
-                depth > MostDepth ? "this parameter refers to itself" : $"the configuration expands to more than {MostLines} lines",
-                "replace the $parameter or the ~SEQ or ~LST sequence with literal lines");
-            return;
-        }
         if (Conditional(line) is not { } text || text.Length == 0)
             return;
-        if (Definition().Match(text) is { Success: true } definition)
-        {
+        InputLimit.Depth.Check(place, depth);
+        if (text[0] == '$' && Definition().Match(text) is { Success: true } definition)
             _parameters[definition.Groups[1].Value] = definition.Groups[2].Value.Trim();
-            return;
-        }
-        if (text.StartsWith("~SEQ", StringComparison.Ordinal) || text.StartsWith("~LST", StringComparison.Ordinal))
-        {
+        else if (text.StartsWith("~SEQ", StringComparison.Ordinal) || text.StartsWith("~LST", StringComparison.Ordinal))
             Repeat(place, text, depth);
-            return;
-        }
-        var replaced = Parameter().Replace(text,
-            match => _parameters.GetValueOrDefault(match.Groups[1].Success ? match.Groups[1].Value : match.Groups[2].Value) ?? match.Value);
+        else if (Substitute(place, text, depth) is var replaced && replaced != text)
+            TakeReplacement(place, replaced, depth + 1);
+        else if (text[0] == 'i' && Include().Match(text) is { Success: true } include)
+            IncludeAll(place, include.Groups[1].Value.Trim('"'), depth);
+        else
+            Add(place, text);
+    }
+
+    private void TakeReplacement(Place place, string lines, int depth)
+    {
+        _budget.Repeat(place, lines.AsSpan().Count('\n'), lines.Length);
+        foreach (var line in lines.Split('\n', StringSplitOptions.TrimEntries))
+            Take(place, line, depth);
+    }
+
+    private void Add(Place place, string text)
+    {
         if (text.Contains("${_RANDOM", StringComparison.Ordinal))
             notes.Note(place, "${_RANDOM} cannot be imported because its value changes each time", "replace it with a fixed number");
-        if (replaced == text)
+        var words = 1;
+        for (var at = 1; at < text.Length; at++)
+            words += !char.IsWhiteSpace(text[at]) && (char.IsWhiteSpace(text[at - 1]) || text[at - 1] is '{' or '}') ? 1 : 0;
+        _budget.Spend(InputLimit.Words, place, words);
+        Lines.Add(new ConfigurationLine(place, text));
+    }
+
+    private string Substitute(Place place, string text, int depth)
+    {
+        var (result, end) = (default(StringBuilder), 0);
+        foreach (var match in Parameter().EnumerateMatches(text))
         {
-            Lines.Add(new ConfigurationLine(place, text));
-            return;
+            var reference = text.AsSpan(match.Index, match.Length);
+            if (!_parameters.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(reference.Trim("${}"), out var value))
+                continue;
+            if (depth == InputLimit.Depth.Max)
+                throw new InputException(place, $"{reference} refers to itself, or is nested past the limit of {InputLimit.Depth}",
+                    "define the parameter without using it");
+            _budget.Repeat(place, 1, value.Length);
+            (result ??= new()).Append(text, end, match.Index - end).Append(value);
+            end = match.Index + match.Length;
         }
-        foreach (var part in replaced.Split('\n'))
-            Take(place, part.Trim(), depth + 1);
+        return result?.Append(text.AsSpan(end)).ToString() ?? text;
     }
 
     /// <returns>Null: the line is not for this id.</returns>
     private string? Conditional(string line)
     {
-        while (line.StartsWith('@'))
+        var rest = line.AsSpan();
+        while (rest.StartsWith('@'))
         {
-            var end = line.IndexOfAny([' ', '\t', '\n']);
-            var word = end < 0 ? line[1..] : line[1..end];
-            var isFor = word.StartsWith('^') ? word[1..] != id : word == id;
-            if (!isFor)
+            var end = rest.IndexOfAny(" \t\n") is >= 0 and var found ? found : rest.Length;
+            if (rest[1..end] is ['^', .. var other] ? other.SequenceEqual(id) : !rest[1..end].SequenceEqual(id))
                 return null;
-            line = end < 0 ? "" : line[end..].TrimStart();
+            rest = rest[end..].TrimStart();
         }
-        return line;
+        return line[^rest.Length..];
     }
 
     /// <summary><c>~SEQ(VAR, START, STEP, END) rest</c> and <c>~LST({A, B}, {1, 2}, ...) rest</c>.</summary>
@@ -150,12 +148,13 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
             return;
         }
         var (kind, rest) = (line[..open], line[(close + 1)..].TrimStart());
-        var items = Items().Matches(line[(open + 1)..close]).Select(match => match.Value.Trim()).Where(item => item.Length > 0).ToList();
+        var items = Items().Matches(Substitute(place, line[(open + 1)..close], depth)).Select(match => match.Value.Trim()).ToList();
         var names = Split(items.FirstOrDefault() ?? "");
-        IEnumerable<string[]> values = kind == "~LST"
-            ? items.Skip(1).Select(Split)
-            : Sequence(items, kind.EndsWith('x')).Select(value => new[] { value });
-        foreach (var value in values.ToList())
+        var (count, values) = kind == "~LST"
+            ? (Math.Max(0, items.Count - 1), items.Skip(1).Select(Split))
+            : Sequence(place, items.Skip(1).Select(item => Number(Substitute(place, item, depth))).ToList(), kind.EndsWith('x'));
+        _budget.Repeat(place, count + items.Count, (long)count * rest.Length);
+        foreach (var value in values)
         {
             for (var at = 0; at < Math.Min(names.Length, value.Length); at++)
                 _parameters[names[at]] = value[at];
@@ -164,16 +163,21 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
         static string[] Split(string item) => item.Trim('{', '}').Split(',', StringSplitOptions.TrimEntries);
     }
 
-    private static IEnumerable<string> Sequence(List<string> items, bool isHex)
+    private (int Count, IEnumerable<string[]> Values) Sequence(Place place, List<long?> numbers, bool isHex)
     {
-        var numbers = items.Skip(1).Select(Number).ToList();
-        if (numbers.Count == 0 || numbers.Any(number => number is null))
-            yield break;
-        var end = numbers[^1]!.Value;
-        var start = numbers.Count > 1 ? numbers[0]!.Value : Math.Sign(end);
-        var step = numbers.Count > 2 ? numbers[1]!.Value : end >= start ? 1 : -1;
-        for (var value = start; step != 0 && (step > 0 ? value <= end : value >= end); value += step)
-            yield return value.ToString(isHex ? "x" : "D", CultureInfo.InvariantCulture);
+        var end = numbers.LastOrDefault() ?? 0;
+        var start = numbers is [{ } first, _, ..] ? first : Math.Sign(end);
+        var step = numbers is [_, { } given, _, ..] ? given : end >= start ? 1 : -1;
+        var span = (Int128)end - start;
+        if (numbers.Count == 0 || numbers.Contains(null) || step == 0 || Int128.Sign(span) * Math.Sign(step) < 0)
+        {
+            notes.Note(place, "this sequence is not valid, so its line is not imported", "write ~SEQ(NAME, START, STEP, END) with numbers");
+            return (0, []);
+        }
+        InputLimit.ExpandedValues.Check(place, long.CreateSaturating((span / step) + 1));
+        var count = (int)(span / step) + 1;
+        return (count, Enumerable.Range(0, count)
+            .Select(index => new[] { (start + (index * step)).ToString(isHex ? "x" : "D", CultureInfo.InvariantCulture) }));
     }
 
     private static long? Number(string text)
@@ -205,7 +209,7 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
     {
         var words = new List<string>();
         var word = new StringBuilder();
-        var (quote, isWord) = ('\0', false);
+        var (quote, isWord, hasDollar) = ('\0', false, false);
         for (var at = 0; at < line.Length; at++)
         {
             var c = line[at];
@@ -218,7 +222,7 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
             else if (quote == '\0' && char.IsWhiteSpace(c))
                 End();
             // A brace is a word of its own, unless it belongs to a parameter that nobody has defined.
-            else if (quote == '\0' && c is '{' or '}' && !word.ToString().Contains('$', StringComparison.Ordinal))
+            else if (quote == '\0' && c is '{' or '}' && !hasDollar)
             {
                 End();
                 words.Add(c.ToString());
@@ -232,7 +236,7 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
         void Put(char letter)
         {
             word.Append(letter);
-            isWord = true;
+            (isWord, hasDollar) = (true, hasDollar || letter == '$');
         }
 
         void End()
@@ -240,22 +244,19 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
             if (isWord)
                 words.Add(word.ToString());
             word.Clear();
-            isWord = false;
+            (isWord, hasDollar) = (false, false);
         }
     }
 
     [GeneratedRegex(@"^include[rmwba]?\s+(.+)$")]
     private static partial Regex Include();
 
-    [GeneratedRegex(@"^\$([A-Za-z_][A-Za-z0-9_]*)=((?:.|\n)*)$")]
+    [GeneratedRegex(@"^\$([A-Za-z_][A-Za-z0-9_]*)=(.*)$", RegexOptions.Singleline)]
     private static partial Regex Definition();
 
-    [GeneratedRegex(@"\$\{([A-Za-z_][A-Za-z0-9_]*)\}|\$([A-Za-z_][A-Za-z0-9_]*)(?=\s|$)")]
+    [GeneratedRegex(@"\$\{[A-Za-z_][A-Za-z0-9_]*\}|\$(?>[A-Za-z_][A-Za-z0-9_]*)(?=\s|$)")]
     private static partial Regex Parameter();
 
-    [GeneratedRegex(@"\{[^}]*\}|[^,{}\s][^,{}]*")]
+    [GeneratedRegex(@"\{[^{}]*\}|[^,{}\s][^,{}]*")]
     private static partial Regex Items();
-
-    [GeneratedRegex(@"\{([^{}]*)\}")]
-    private static partial Regex Braces();
 }

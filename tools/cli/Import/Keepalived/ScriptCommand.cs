@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Tools.Import.Keepalived;
@@ -21,6 +22,8 @@ internal sealed record ScriptCommand(IReadOnlyList<string> Words, string? User, 
             into.Note(line.Place, $"'{line.Keyword}' has no command, or an unclosed quote", "the script is ignored, as in keepalived");
             return null;
         }
+        if (words.Exists(word => word.Contains('\0')))
+            throw new InputException(line.Place, $"the command of '{line.Keyword}' has an escape for a NUL byte", "remove the escape");
         var isSecure = host.Global.Last("enable_script_security") is not null;
         var common = host.Global.Last("script_user")?.Words.Skip(1).ToList() ?? (isSecure ? ["keepalived_script"] : []);
         var names = (account.Count > 0 ? account : common).Take(2).ToList();

@@ -1,5 +1,5 @@
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Keepalived;
 
@@ -7,35 +7,64 @@ namespace OverlayNet.Tools.Import.Keepalived;
 /// A line of keepalived's configuration, with its block. The methods that look statements up mark them as read, and
 /// <see cref="Unsupported"/> reports the rest.
 /// </summary>
-internal sealed record Statement(Place Place, IReadOnlyList<string> Words, List<Statement> Block)
+internal sealed class Statement(Place place, IReadOnlyList<string> words, List<Statement> block)
 {
+    // A larger block remembers what it was searched for, because each of its statements may search it again.
+    private const int MaxScanned = 16;
+    private Dictionary<string, List<Statement>>? _found;
+    private Dictionary<string, ILookup<string?, Statement>>? _definitions;
+
+    // The search result that ends with this statement, once all of it is marked as read.
+    private List<Statement>? _readWith;
+    private bool _isSkipped;
+
+    public Place Place => place;
+    public IReadOnlyList<string> Words { get; } = words;
+    public List<Statement> Block => block;
+
+    /// <summary>Its index in the block around it.</summary>
+    public int Position { get; private init; }
+
     public string Keyword => Words[0];
 
     /// <summary>The word behind the keyword; null: there is none.</summary>
     public string? Value => Words.Count > 1 ? Words[1] : null;
 
     /// <summary>Its words with all of keepalived's escapes, as commands need them; null: a quote is not closed.</summary>
-    public IReadOnlyList<string>? QuotedWords { get; init; } = Words;
+    public IReadOnlyList<string>? QuotedWords { get; init; } = words;
 
     /// <summary>A converter has imported or reported it.</summary>
     public bool IsRead { get; private set; }
 
     /// <summary>The statement and its block on one line, for comparison.</summary>
-    public string Text => $"{string.Join(' ', Words)} {{{string.Concat(Block.Select(statement => statement.Text))}}}";
+    public string Text => field ??= $"{string.Join(' ', Words)} {{{string.Concat(Block.Select(statement => statement.Text))}}}";
 
     /// <summary>All of that keyword, since blocks may be repeated.</summary>
-    public List<Statement> All(params string[] keywords) =>
-        Block.FindAll(statement => keywords.Contains(statement.Keyword)).ConvertAll(Read);
+    public List<Statement> All(params string[] keywords)
+    {
+        var found = Find(keywords);
+        if (found is [.., { _readWith: var earlier } last] && earlier != found)
+        {
+            found.ForEach(statement => Read(statement));
+            last._readWith = found;
+        }
+        return found;
+    }
 
     /// <summary>The last of that keyword, which counts.</summary>
     public Statement? Last(params string[] keywords) => All(keywords).LastOrDefault();
 
     /// <summary>The first of that keyword, where keepalived ignores the later ones.</summary>
-    public Statement? First(string keyword) => Block.Find(statement => statement.Keyword == keyword) is { } first ? Read(first) : null;
+    public Statement? First(string keyword) => Find([keyword]) is [var first, ..] ? Read(first) : null;
 
     /// <summary>The definition with that name, as in <c>vrrp_script NAME</c>.</summary>
-    public Statement? Named(string name, params string[] keywords) =>
-        Block.Find(statement => keywords.Contains(statement.Keyword) && statement.Value == name) is { } found ? Read(found) : null;
+    public Statement? Named(string name, params string[] keywords)
+    {
+        var key = string.Join(' ', keywords);
+        if (!(_definitions ??= []).TryGetValue(key, out var byName))
+            _definitions[key] = byName = Find(keywords).ToLookup(statement => statement.Value);
+        return byName[name].FirstOrDefault() is { } found ? Read(found) : null;
+    }
 
     /// <summary>The lines of all blocks of that keyword.</summary>
     public List<Statement> In(string keyword) => [.. All(keyword).SelectMany(statement => statement.Block).Select(Read)];
@@ -43,7 +72,9 @@ internal sealed record Statement(Place Place, IReadOnlyList<string> Words, List<
     /// <summary>Marks its whole block as read, because one note covers it or it repeats another block.</summary>
     public Statement Skip()
     {
-        Block.ForEach(statement => statement.Skip());
+        if (!_isSkipped)
+            Block.ForEach(statement => statement.Skip());
+        _isSkipped = true;
         return Read(this);
     }
 
@@ -61,7 +92,7 @@ internal sealed record Statement(Place Place, IReadOnlyList<string> Words, List<
     /// <summary>Puts lines and braces together.</summary>
     public static Statement Tree(IReadOnlyList<ConfigurationLine> lines, List<Problem> problems)
     {
-        var top = new Statement(new Place("", 0, 0), ["top"], []);
+        var top = new Statement(new Place(""), ["top"], []);
         var open = new Stack<Statement>([top]);
         foreach (var line in lines)
         {
@@ -69,8 +100,8 @@ internal sealed record Statement(Place Place, IReadOnlyList<string> Words, List<
             void End()
             {
                 var quoted = words.Count == all.Count ? CommandSyntax.Split(line.Text) : [.. words];
-                if (words.Count > 0)
-                    open.Peek().Block.Add(new Statement(line.Place, [.. words], []) { QuotedWords = quoted });
+                if (words.Count > 0 && open.Peek().Block is var siblings)
+                    siblings.Add(new Statement(line.Place, [.. words], []) { QuotedWords = quoted, Position = siblings.Count });
                 words.Clear();
             }
             foreach (var word in all)
@@ -78,6 +109,7 @@ internal sealed record Statement(Place Place, IReadOnlyList<string> Words, List<
                 if (word == "{")
                 {
                     End();
+                    InputLimit.Depth.Check(line.Place, open.Count);
                     // The brace may stand in a line of its own.
                     if (open.Peek().Block is [.., var last])
                         open.Push(last);
@@ -103,6 +135,15 @@ internal sealed record Statement(Place Place, IReadOnlyList<string> Words, List<
         while (open.Count > 1)
             problems.Add(new Problem(open.Peek().Place, $"'{open.Pop().Keyword}' is never closed", "add the missing '}'"));
         return top;
+    }
+
+    private List<Statement> Find(string[] keywords)
+    {
+        List<Statement> Scan() => Block.FindAll(statement => keywords.Contains(statement.Keyword));
+        if (Block.Count <= MaxScanned)
+            return Scan();
+        var key = string.Join(' ', keywords);
+        return (_found ??= []).GetValueOrDefault(key) ?? (_found[key] = Scan());
     }
 
     private static Statement Read(Statement statement)

@@ -27,8 +27,6 @@ internal sealed class Tracking(HostFile host, Imported into)
             ? same.Key
             : same.Key with { Weight = Math.Clamp(same.Key.Weight * same.Value, -MaxWeight, MaxWeight) });
 
-    private int PositionOf(Statement block) => host.Tree.Block.FindIndex(other => ReferenceEquals(other, block));
-
     /// <summary>What keepalived makes of a weight where priorities must not change.</summary>
     private VipTrack? Unweighted(Statement line, VipTrack track, bool isOwner)
     {
@@ -44,7 +42,7 @@ internal sealed class Tracking(HostFile host, Imported into)
 
     private IEnumerable<(Statement Line, VipTrack Track)> Read(Statement from, string ownInterface)
     {
-        foreach (var line in from.In("track_interface").Where(line => line.Keyword != ownInterface).DistinctBy(line => line.Keyword))
+        foreach (var line in Lines(from, "track_interface").Where(line => line.Keyword != ownInterface))
             yield return (line, Weighted(new VipTrack { Kind = VipTrackKind.Interface, Target = line.Keyword }, line, null));
         (string Block, string[] Definitions, Func<Statement, VipTrack?> Convert)[] kinds =
         [
@@ -54,20 +52,34 @@ internal sealed class Tracking(HostFile host, Imported into)
         ];
         foreach (var (block, definitions, convert) in kinds)
         {
-            foreach (var line in from.In(block).DistinctBy(line => line.Keyword))
+            foreach (var line in Lines(from, block))
             {
                 if (host.Tree.Named(line.Keyword, definitions) is not { } definition)
                     into.Note(line.Place, $"'{line.Keyword}' is tracked but not defined", "the entry is ignored, as in keepalived");
-                else if (PositionOf(definition) > PositionOf(from))
+                else if (definition.Position > from.Position)
                     into.Note(definition.Skip().Place, $"keepalived ignores '{line.Keyword}' in '{from.Value}', which comes before it",
                         $"to track it, move this definition above '{from.Value}', and import again");
-                else if (convert(definition) is { } track)
+                else if (Convert(line, definition, convert) is { } track)
                     yield return (line, Weighted(track, line, definition.Last("weight")));
                 else
                     into.Note(definition.Skip().Place, $"'{line.Keyword}' defines nothing that can be tracked",
                         "it is ignored, as in keepalived");
             }
         }
+    }
+
+    // Every member of a sync group gets the group's tracks.
+    private IEnumerable<Statement> Lines(Statement from, string block)
+    {
+        var lines = from.In(block);
+        into.Input.Budget.Repeat(from.Place, lines.Count);
+        return lines.DistinctBy(line => line.Keyword);
+    }
+
+    private VipTrack? Convert(Statement line, Statement definition, Func<Statement, VipTrack?> convert)
+    {
+        into.Input.Budget.Repeat(line.Place, definition.Block.Count, definition.Text.Length);
+        return convert(definition);
     }
 
     /// <summary>A weight on the tracking line replaces the definition's, whose <c>reverse</c> stays unless the line decides.</summary>

@@ -9,6 +9,7 @@ namespace OverlayNet.Tools.Import.Keepalived;
 internal sealed class VirtualRouter(HostInstance first, Imported into)
 {
     private readonly List<HostInstance> _hosts = [first];
+    private readonly HashSet<string> _nodes = [first.Node];
     private readonly List<string> _ports = [];
     private (string Service, string Network)? _front;
 
@@ -16,7 +17,10 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
 
     public IReadOnlyList<HostInstance> Hosts => _hosts;
 
-    public string? Group => _hosts.Select(host => host.Group).FirstOrDefault(group => group is not null);
+    public string? Group { get; private set; } = first.Group;
+
+    /// <summary>With the excluded ones, on which a floating VIP's ports are open too.</summary>
+    public HashSet<IPAddress> Addresses => field ??= [.. AllAddresses.Select(AddressOf)];
 
     private IEnumerable<string> AllAddresses => first.Addresses.Concat(first.Excluded);
 
@@ -25,14 +29,14 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
     // Only the host with the highest priority normally has a master to preempt.
     private HostInstance Preferred => _hosts.MaxBy(host => host.Priority)!;
 
-    /// <summary>Adds another host's instance, if it belongs to this virtual router.</summary>
+    /// <returns>False: it has an instance on that host already.</returns>
     public bool TryJoin(HostInstance other)
     {
-        var isSame = first.Vrid == other.Vrid && !_hosts.Exists(host => host.Node == other.Node)
-            && ((first.Name, first.Interface) == (other.Name, other.Interface) || other.Addresses.Exists(text => Has(AddressOf(text))));
-        if (isSame)
-            _hosts.Add(other);
-        return isSame;
+        if (!_nodes.Add(other.Node))
+            return false;
+        _hosts.Add(other);
+        Group ??= other.Group;
+        return true;
     }
 
     /// <summary>Makes a service answer on a port of the addresses. The first service is the floating VIP's own.</summary>
@@ -42,13 +46,8 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
         _ports.Add(service == _front.Value.Service ? port : $"{port}@{service}");
     }
 
-    /// <summary>Whether all its addresses are among these. A floating VIP's ports are also open on the excluded ones.</summary>
-    public bool IsWithin(IReadOnlySet<IPAddress> addresses) => AllAddresses.All(text => addresses.Contains(AddressOf(text)));
-
-    public bool Has(IPAddress address) => AllAddresses.Any(text => AddressOf(text).Equals(address));
-
     /// <param name="leader">The first member of its sync group, whose priorities and preemption all members share; else itself.</param>
-    public IEnumerable<Setting?> Settings(VirtualRouter leader)
+    public IEnumerable<Setting?> Settings(VirtualRouter leader, ImportedNames groups)
     {
         NoteDifferences(leader);
         var tracks = PerNode(host => host.Tracks, (track, node) => track with { Node = node });
@@ -70,7 +69,7 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
             Imported.Switch("no-accept", _hosts.Exists(host => host.DropsPackets)),
             .. leader.Preferred.Preemption,
             Imported.Switch("unicast", _hosts.Exists(host => host.Peers.Count > 0)),
-            Imported.One("sync-group", Group is null ? null : into.Name("groups", Group)),
+            Imported.One("sync-group", Group is null ? null : groups.Of(leader.First.Place, Group)),
             Imported.One("script-user", user),
             Imported.Several("tracks", tracks.Select(track => (user is null ? track : track with { User = null }).Spec())),
             Imported.Several("notify-scripts", scripts.Select(script => (user is null ? script : script with { User = null }).Spec())),
@@ -83,11 +82,11 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
     }
 
     /// <summary>What every host has, and the rest marked with its node.</summary>
-    private List<T> PerNode<T>(Func<HostInstance, List<T>> itemsOf, Func<T, string, T> onNode) =>
-    [
-        .. _hosts.SelectMany(host => itemsOf(host)
-            .Select(item => _hosts.TrueForAll(other => itemsOf(other).Contains(item)) ? item : onNode(item, host.Node))).Distinct(),
-    ];
+    private List<T> PerNode<T>(Func<HostInstance, List<T>> itemsOf, Func<T, string, T> onNode) where T : notnull
+    {
+        var hosts = _hosts.SelectMany(host => itemsOf(host).Distinct()).CountBy(item => item).ToDictionary();
+        return [.. _hosts.SelectMany(itemsOf, (host, item) => hosts[item] == _hosts.Count ? item : onNode(item, host.Node)).Distinct()];
+    }
 
     /// <summary>The unicast peers whose files were not read. The others become nodes, which know each other.</summary>
     private IEnumerable<IPAddress> Partners()
@@ -100,13 +99,14 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
 
     private void NoteDifferences(VirtualRouter leader)
     {
+        var preferred = leader.Preferred;
         foreach (var host in _hosts)
         {
             if (!AllAddresses.ToHashSet().SetEquals(host.Addresses.Concat(host.Excluded)))
                 into.Note(host.Place, $"instance '{host.Name}' has different addresses than in {first.Place.File}",
                     "the addresses from the first file are used");
             NoteDifference(host, first, instance => [.. instance.Protocol, .. instance.Routes]);
-            NoteDifference(host, leader.Preferred, instance => instance.Preemption);
+            NoteDifference(host, preferred, instance => instance.Preemption);
             if (host.Group is null && Group is not null)
                 into.Note(host.Place, $"instance '{host.Name}' is in sync group '{Group}' only on other hosts",
                     "the sync group applies to all nodes");
@@ -125,5 +125,5 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
                 $"all nodes share this setting, so the one at {used.Place} is used");
     }
 
-    private static IPAddress AddressOf(string text) => IPAddress.Parse(text.Split('/')[0]);
+    public static IPAddress AddressOf(string text) => IPAddress.Parse(text.Split('/')[0]);
 }

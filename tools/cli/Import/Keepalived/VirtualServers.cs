@@ -1,5 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import.Keepalived;
@@ -29,6 +31,7 @@ internal sealed class VirtualServers(Imported into, string? network)
 
     private readonly List<Front> _fronts = [];
     private readonly Dictionary<string, Statement> _seen = [];
+    private readonly ImportedNames _names = new("service", into);
 
     /// <summary>A service, and an address that it is to answer at.</summary>
     private sealed record Front(Place Place, string Name, string Port, bool IsUdp, IPAddress Address, List<Setting?> Settings,
@@ -44,7 +47,8 @@ internal sealed class VirtualServers(Imported into, string? network)
             var protocol = server.Last("protocol")?.Value?.ToUpperInvariant() ?? "TCP";
             var lines = server.Words is [_, "group", var group, ..]
                 ? tree.Named(group, "virtual_server_group")?.Skip().Block ?? []
-                : [server with { Words = [.. server.Words.Skip(1)] }];
+                : [new Statement(server.Place, [.. server.Words.Skip(1)], [])];
+            into.Input.Budget.Repeat(server.Place, lines.Count);
             // Every host of a pair has the same ones.
             var key = $"{string.Join(' ', lines.SelectMany(line => line.Words))} {protocol}";
             if (!_seen.TryAdd(key, server))
@@ -64,7 +68,7 @@ internal sealed class VirtualServers(Imported into, string? network)
     }
 
     /// <summary>Says how the services are reached, when the addresses of all instances are known.</summary>
-    public void Finish(IReadOnlyList<VirtualRouter> routers, ClientAccess access)
+    public void Finish(ILookup<IPAddress, VirtualRouter> routers, ClientAccess access)
     {
         if (_fronts.Count == 0)
             return;
@@ -73,17 +77,21 @@ internal sealed class VirtualServers(Imported into, string? network)
                 [_fronts.Any(front => front.Address.AddressFamily == AddressFamily.InterNetworkV6)
                     ? new Setting("subnet6", OwnSubnet6)
                     : null]);
+        var contested = _fronts.DistinctBy(front => (front.Address, front.Spec, front.Name)).CountBy(front => (front.Address, front.Spec))
+            .Where(users => users.Value > 1).Select(users => users.Key).ToHashSet();
         var taken = new HashSet<(IPAddress, string)>();
         foreach (var service in _fronts.GroupBy(front => front.Name))
         {
             var first = service.First();
+            into.Input.Budget.Repeat(first.Place, service.Sum(front => (long)routers[front.Address].Count()));
             if (first.Port == "0")
                 into.Note(first.Place, $"publishing all ports of {first.Address} is not supported",
                     "write a virtual_server for each port, and import again");
             into.Add("services", first.Name,
             [
                 new("network", network ?? OwnNetwork),
-                first.Port == "0" ? null : new Setting("ports", Several: Publish([.. service.Where(IsFree)], routers) ?? [first.Spec]),
+                first.Port == "0" ? null
+                    : new Setting("ports", Several: Publish([.. service.Where(IsFree)], routers, contested) ?? [first.Spec]),
                 ushort.TryParse(first.Port, out var port) && port > 0
                     ? access.Of(first.Place, [.. service.Select(front => front.Address)], port, first.IsUdp, first.NatServers)
                     : null,
@@ -101,17 +109,18 @@ internal sealed class VirtualServers(Imported into, string? network)
     }
 
     /// <summary>Puts one service behind the floating VIPs on all of whose addresses it answers.</summary>
+    /// <param name="contested">The addresses and ports that several services ask for.</param>
     /// <returns>The published ports for its other addresses; null: it has none.</returns>
-    private List<string>? Publish(List<Front> service, IReadOnlyList<VirtualRouter> routers)
+    private List<string>? Publish(List<Front> service, ILookup<IPAddress, VirtualRouter> routers, HashSet<(IPAddress, string)> contested)
     {
         if (service is not [var first, ..])
             return null;
-        var addresses = service.Select(front => front.Address).ToHashSet();
-        var whole = routers.Where(router => router.IsWithin(addresses)
-            && !_fronts.Exists(other => other.Name != first.Name && other.Spec == first.Spec && router.Has(other.Address))).ToList();
+        var addresses = service.Select(front => front.Address).Where(address => !contested.Contains((address, first.Spec))).ToHashSet();
+        var whole = addresses.SelectMany(address => routers[address]).Distinct().Where(one => one.Addresses.IsSubsetOf(addresses)).ToList();
+        var covered = whole.SelectMany(router => router.Addresses).ToHashSet();
         whole.ForEach(router => router.Forward(first.Name, network ?? OwnNetwork, first.Spec));
-        var others = service.FindAll(front => !whole.Exists(router => router.Has(front.Address)));
-        if (others.Find(front => !routers.Any(router => router.Has(front.Address))) is { } alone)
+        var others = service.FindAll(front => !covered.Contains(front.Address));
+        if (others.Find(front => !routers.Contains(front.Address)) is { } alone)
             into.Note(alone.Place, $"no vrrp_instance has {alone.Address}, the address of this virtual server",
                 $"port {alone.Port} answers on the nodes that have this address; to move it between nodes, create a floating VIP");
         return others.Count == 0 ? null : others.ConvertAll(front => $"{Host(front.Address)}:{front.Port}:{front.Spec}");
@@ -126,10 +135,10 @@ internal sealed class VirtualServers(Imported into, string? network)
         {
             if (line.Words.Count == 0 || line.Keyword == "fwmark")
                 into.Note(line.Place, "fwmark virtual servers are not supported", "specify an address and port instead, and import again");
-            else if (Range(line.Keyword) is { Count: > 0 } range)
+            else if (Range(line.Place, line.Keyword) is { Count: > 0 } range)
                 addresses.AddRange(range.Select(address => (address, line.Value ?? "0", line.Place)));
             else
-                into.Note(line.Place, $"'{line.Keyword}' is not an IP address", "correct the address, and import again");
+                into.Note(line.Place, $"'{line.Keyword}' is not an IP address or an ascending range", "correct it, and import again");
         }
         var backends = server.All("real_server");
         if (addresses.Count == 0 || backends.Count == 0)
@@ -141,7 +150,9 @@ internal sealed class VirtualServers(Imported into, string? network)
         Remarks(server, backends);
         var check = BackendCheck.Of(server, backends, isUdp, into);
         var nat = NatServers(server, backends).ToList();
-        foreach (var port in addresses.GroupBy(address => address.Port))
+        var ports = addresses.ToLookup(address => address.Port);
+        into.Input.Budget.Repeat(server.Place, (ports.Count - 1L) * backends.Count);
+        foreach (var port in ports)
         {
             var name = NameOf(server, port.Key, isUdp, port.First().Address);
             var settings = new List<Setting?>
@@ -171,7 +182,7 @@ internal sealed class VirtualServers(Imported into, string? network)
     {
         var name = server.Last("virtualhost")?.Value ?? Names.GetValueOrDefault(port) ?? (port == "0" ? "all" : $"port-{port}");
         string[] choices = [name, $"{name} {(isUdp ? "udp" : "tcp")} {port}", $"{name} {address} {port}", $"{name} {_fronts.Count}"];
-        return choices.Select(choice => into.Name("services", choice)).First(free => !_fronts.Exists(front => front.Name == free));
+        return _names.Add(place: null, choices.FirstOrDefault(choice => !_names.Has(choice), name));
     }
 
     private string? Backend(Statement server)
@@ -206,40 +217,32 @@ internal sealed class VirtualServers(Imported into, string? network)
     }
 
     /// <summary><c>192.0.2.1</c>, <c>192.0.2.1-9</c>, <c>2001:db8::1-f</c>, <c>192.0.2.1-192.0.2.9</c> or <c>192.0.2.8/29</c>.</summary>
-    private static List<IPAddress> Range(string text)
+    private List<IPAddress> Range(Place place, string text)
     {
-        const int most = 1024;
         if (IPNetwork.TryParse(text, out var prefix))
-            return [.. Enumerable.Range(
-                0, (int)Math.Min(most, Math.Pow(2, (prefix.BaseAddress.GetAddressBytes().Length * 8) - prefix.PrefixLength)))
-                .Select(offset => Add(prefix.BaseAddress, offset))];
+            return Between(place, prefix.BaseAddress, Prefixes.At(prefix, Prefixes.LastOffset(prefix)));
         var ends = text.Split('-', 2);
         if (!IPAddress.TryParse(ends[0], out var first))
             return [];
         if (ends.Length == 1)
-            return [first];
+            return Between(place, first, first);
         var isSix = first.AddressFamily == AddressFamily.InterNetworkV6;
         var separator = isSix ? ':' : '.';
         var last = ends[1].Contains(separator, StringComparison.Ordinal)
             ? ends[1]
             : ends[0][..(ends[0].LastIndexOf(separator) + 1)] + ends[1];
-        if (!IPAddress.TryParse(last, out var end) || end.AddressFamily != first.AddressFamily)
-            return [];
-        var range = new List<IPAddress> { first };
-        while (!range[^1].Equals(end) && range.Count < most)
-            range.Add(Add(range[^1], 1));
-        return range;
+        return IPAddress.TryParse(last, out var end) && end.AddressFamily == first.AddressFamily ? Between(place, first, end) : [];
     }
 
-    private static IPAddress Add(IPAddress address, int offset)
+    private List<IPAddress> Between(Place place, IPAddress first, IPAddress last)
     {
-        var bytes = address.GetAddressBytes();
-        for (var at = bytes.Length - 1; at >= 0 && offset > 0; at--)
-        {
-            offset += bytes[at];
-            bytes[at] = (byte)offset;
-            offset >>= 8;
-        }
-        return new IPAddress(bytes);
+        var all = Prefixes.Of(first, 0);
+        var (start, end) = (Prefixes.Offset(all, first), Prefixes.Offset(all, last));
+        if (end < start)
+            return [];
+        var count = int.CreateSaturating(end - start) + 1L;
+        InputLimit.Range.Check(place, count);
+        into.Input.Budget.Spend(InputLimit.Addresses, place, count);
+        return [.. Enumerable.Range(0, (int)count).Select(offset => Prefixes.At(all, start + (uint)offset))];
     }
 }

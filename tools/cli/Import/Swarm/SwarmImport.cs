@@ -1,4 +1,4 @@
-using OverlayNet.Tools.Files;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Import.Docker;
 using OverlayNet.Tools.Output;
 
@@ -8,6 +8,7 @@ namespace OverlayNet.Tools.Import.Swarm;
 internal sealed class SwarmImport(Imported into, List<Problem> problems)
 {
     private readonly List<MapNode> _networks = [], _services = [];
+    private readonly Dictionary<string, MapNode> _networksById = [], _networksByName = [];
 
     /// <summary>The stack file's keys for networks that have a name of their own, by that name. Swarm does not record them.</summary>
     public IReadOnlyDictionary<string, string>? NetworkKeys { get; init; }
@@ -20,7 +21,7 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
             if (item is MapNode service && service.Map("Spec")?.Map("TaskTemplate") is not null)
                 _services.Add(service);
             else if (item is MapNode network && network.Text("Name") is not null && network["IPAM"] is not null)
-                _networks.Add(network);
+                AddNetwork(network);
             else
                 into.Note(item.Place, "this JSON value is neither a network nor a service",
                     "pass the output of 'docker network inspect' and 'docker service inspect'");
@@ -32,7 +33,7 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
     /// <param name="forOverride">The result is also for a Compose override file, which belongs to one stack file.</param>
     public SourceApplication Finish(string? onlyStack, bool isClusterKnown, bool forOverride)
     {
-        var specs = _services.Where(service => onlyStack is null || StackOf(service.Map("Spec")!) == onlyStack).DistinctBy(NameOf).ToList();
+        var specs = OnePerName(_services.Where(service => onlyStack is null || StackOf(service.Map("Spec")!) == onlyStack), NameOf);
         var stack = specs.Select(service => StackOf(service.Map("Spec")!)).Distinct().ToList() is [var single] ? single : null;
         if (stack is null && (onlyStack is not null || forOverride))
         {
@@ -41,16 +42,37 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
                 onlyStack is null ? "--override needs the services of exactly one stack" : $"--stack '{onlyStack}': there is no such stack",
                 $"choose one of the stacks with --stack: {Text.Or(string.Join(", ", stacks), "there are none")}");
         }
-        var used = specs.SelectMany(Attachments).Select(Target).OfType<MapNode>().ToList();
-        var networks = _networks.Where(network => network.Text("Driver") == "overlay" && !into.IsTrue(network["Ingress"]))
+        var used = specs.SelectMany(Attachments).Select(Target).OfType<MapNode>().ToHashSet();
+        var overlays = _networks.Where(network => network.Text("Driver") == "overlay" && !into.IsTrue(network["Ingress"]))
             .Where(network => stack is null || used.Contains(network) || StackOf(network) == stack
-                || (onlyStack ?? StackOf(network)) is null)
-            .DistinctBy(network => network.Text("Name")).Select(network => Network(network, stack, forOverride)).ToList();
-        var services = specs.Select(service => Service(service, networks)).OfType<SourceService>().ToList();
+                || (onlyStack ?? StackOf(network)) is null);
+        var networks = OnePerName(overlays, network => network.Text("Name")!).ConvertAll(network => Network(network, stack, forOverride));
+        var byName = networks.ToLookup(network => (string?)network.Name);
+        var services = specs.Select(service => Service(service, byName)).OfType<SourceService>().ToList();
         networks = [.. networks.Union(services.SelectMany(service => service.Attachments).Select(attachment => attachment.Network))];
         // If the files of two stacks may both describe a shared network, neither can own it, and so they get no name.
         var isNamed = isClusterKnown || networks.TrueForAll(network => network.Scope == NetworkScope.Project);
         return new SourceApplication(isNamed ? stack : null, networks, services) { HasGlobalServiceNames = true };
+    }
+
+    private void AddNetwork(MapNode network)
+    {
+        _networks.Add(network);
+        _networksById.TryAdd(network.Text("Id") ?? "", network);
+        _networksByName.TryAdd(network.Text("Name")!, network);
+    }
+
+    /// <summary>Files may repeat an object. Different objects with one name come from different swarms or times.</summary>
+    private List<MapNode> OnePerName(IEnumerable<MapNode> objects, Func<MapNode, string> nameOf)
+    {
+        var first = new OrderedDictionary<string, MapNode>();
+        foreach (var item in objects)
+        {
+            if (nameOf(item) is var name && !first.TryAdd(name, item) && first[name].Text("Id") != item.Text("Id"))
+                into.Note(item.Place, $"'{name}' has the name of another object, at {first[name].Place}, which is used instead",
+                    "to import both, rename one of them in the file");
+        }
+        return [.. first.Values];
     }
 
     private SourceNetwork Network(MapNode network, string? stack, bool forOverride)
@@ -80,7 +102,7 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
     }
 
     /// <returns>Null: the service is only on networks that are not imported.</returns>
-    private SourceService? Service(MapNode service, List<SourceNetwork> networks)
+    private SourceService? Service(MapNode service, ILookup<string?, SourceNetwork> networks)
     {
         var (spec, name) = (service.Map("Spec")!, NameOf(service));
         // Unlike the specification, the endpoint also has the ports that Swarm has chosen for all nodes.
@@ -88,7 +110,7 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
             .OfType<MapNode>().Select(Port).OfType<SourcePort>().ToList();
         var attachments = (
             from attachment in Attachments(service)
-            join network in networks on Target(attachment)?.Text("Name") equals network.Name
+            from network in networks[Target(attachment)?.Text("Name")]
             select new SourceAttachment(network, [.. attachment.List("Aliases").OfType<TextNode>().Select(alias => alias.Text)])).ToList();
         if (Attachments(service).Count == 0)
         {
@@ -125,7 +147,7 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
         return new SourceService(service.Place, KeyOf(name, StackOf(spec)), name, StackOf(spec), attachments)
         {
             Ports = ports,
-            IsDnsrr = spec.Map("EndpointSpec")?.Text("Mode") == "dnsrr",
+            IsDnsrr = spec.Map("EndpointSpec")?.Text("Mode")?.ToLowerInvariant() == "dnsrr",
             Labels = Labels(spec),
             MemberOf = OverrideFile.ServicesIn(container?.Map("Labels")),
             HasHostNameTemplate = hasTemplate,
@@ -133,8 +155,8 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
     }
 
     /// <summary>An attachment that stands in for Swarm's ingress network.</summary>
-    private static SourceAttachment Added(MapNode service, string name, NetworkScope scope, List<SourceNetwork> networks) =>
-        new(networks.Find(network => network.Name == name) ?? new SourceNetwork(service.Place, name, name, scope), []) { IsAdded = true };
+    private static SourceAttachment Added(MapNode service, string name, NetworkScope scope, ILookup<string?, SourceNetwork> networks) =>
+        new(networks[name].FirstOrDefault() ?? new SourceNetwork(service.Place, name, name, scope), []) { IsAdded = true };
 
     private SourcePort? Port(MapNode port)
     {
@@ -143,7 +165,7 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
             return new SourcePort(port.Place, null, PortRange.Parse(published), inside,
                 Given(port, "Protocol")?.ToLowerInvariant() ?? "tcp")
             {
-                IsHostMode = port.Text("PublishMode") == "host",
+                IsHostMode = port.Text("PublishMode")?.ToLowerInvariant() == "host",
             };
         problems.Add(new Problem(port.Place, $"'{published}:{target}' is not a valid port mapping", "use ports from 1 to 65535"));
         return null;
@@ -152,8 +174,8 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
     /// <returns>Null: the input does not have the network.</returns>
     private MapNode? Target(MapNode attachment)
     {
-        var target = attachment.Text("Target");
-        var network = _networks.Find(network => network.Text("Id") == target) ?? _networks.Find(network => network.Text("Name") == target);
+        var target = attachment.Text("Target") ?? "";
+        var network = _networksById.GetValueOrDefault(target) ?? _networksByName.GetValueOrDefault(target);
         if (network is null && target != "host")
             problems.Add(new Problem(attachment.Place, $"the network {target} is missing from the input",
                 $"add the output of 'docker network inspect {target}'"));

@@ -1,25 +1,25 @@
 using System.Globalization;
 using System.Text;
-using OverlayNet.Tools.Files;
 
-namespace OverlayNet.Tools.Import.Consul;
+namespace OverlayNet.Contracts.Input;
 
 /// <summary>HCL as Consul's configuration has it (version 1): keys with values, and blocks, which may be repeated.</summary>
-internal sealed class HclTree
+public sealed class HclTree
 {
-    private const int MaxDepth = 64;
-    private readonly string _file, _text;
-    private int _at;
+    private readonly string _text;
+    private readonly TextLines _lines;
+    private int _at, _values;
 
-    private HclTree(string file, string text) => (_file, _text) = (file, text);
+    private HclTree(string file, string text) => (_text, _lines) = (text, new TextLines(file, text, InputLimit.Items));
 
     /// <returns>Null: it cannot be read, which is among the problems.</returns>
+    /// <exception cref="InputException">The text exceeds a limit.</exception>
     public static MapNode? Read(string file, string text, List<Problem> problems)
     {
         var tree = new HclTree(file, text);
         try
         {
-            return tree.Body('\0', 0);
+            return tree.Body(end: null, 0);
         }
         catch (FormatException e)
         {
@@ -29,18 +29,16 @@ internal sealed class HclTree
         }
     }
 
-    private Place Here() => PlaceOf(Math.Min(_at, _text.Length));
+    private Place Here() => _lines.At(Math.Min(_at, _text.Length));
 
-    private Place PlaceOf(int at) => new(_file, _text.AsSpan(0, at).Count('\n') + 1, at - _text.AsSpan(0, at).LastIndexOf('\n'));
-
-    private MapNode Body(char end, int depth)
+    private MapNode Body(char? end, int depth)
     {
         var place = Here();
         var entries = new List<MapEntry>();
         while (true)
         {
             Skip();
-            if (_at == _text.Length ? end == '\0' : _text[_at] == end)
+            if (_at == _text.Length ? end is null : _text[_at] == end)
             {
                 _at++;
                 return new MapNode(place, entries);
@@ -66,9 +64,10 @@ internal sealed class HclTree
             while (_at < _text.Length && _text[_at] != '{')
             {
                 labels.Add(Word());
+                InputLimit.Depth.Check(at, depth + labels.Count);
                 Skip();
             }
-            FileNode block = Value(depth + 1);
+            FileNode block = Value(depth + labels.Count + 1);
             foreach (var label in Enumerable.Reverse(labels))
                 block = new MapNode(at, [new MapEntry(at, label, block)]);
             entries.Add(new MapEntry(at, key, block));
@@ -77,10 +76,10 @@ internal sealed class HclTree
 
     private FileNode Value(int depth)
     {
-        if (depth > MaxDepth)
-            throw new FormatException("blocks or lists are nested too deeply");
         Skip();
         var place = Here();
+        InputLimit.Depth.Check(place, depth);
+        InputLimit.Items.Check(place, ++_values);
         if (_at == _text.Length)
             throw new FormatException("a value is missing");
         if (_text[_at] == '{')
@@ -157,21 +156,26 @@ internal sealed class HclTree
     /// <summary><c>&lt;&lt;END</c> up to a line with that word; with a hyphen, indented.</summary>
     private string Heredoc()
     {
-        var lines = _text[_at..].ReplaceLineEndings("\n").Split('\n');
-        var isIndented = lines[0].StartsWith("<<-", StringComparison.Ordinal);
-        var word = lines[0][(isIndented ? 3 : 2)..].Trim();
-        var end = Array.FindIndex(lines, 1, line => line.Trim() == word);
-        if (end < 0)
-            throw new FormatException($"the heredoc has no closing '{word}' line");
-        var body = lines[1..end];
-        // Its line endings may have been longer.
-        for (var line = 0; line < end; line++)
-            _at = _text.IndexOf('\n', _at) + 1;
-        _at = _text.IndexOf(word, _at, StringComparison.Ordinal) + word.Length;
+        var (end, body) = (_at - 1, new List<string>());
+        var first = NextLine()!;
+        var isIndented = first.StartsWith("<<-", StringComparison.Ordinal);
+        var word = first[(isIndented ? 3 : 2)..].Trim();
+        for (var line = NextLine(); line?.Trim() != word; line = NextLine())
+            body.Add(line ?? throw new FormatException($"the heredoc has no closing '{word}' line"));
+        _at = end;
         var indent = isIndented
             ? body.Where(line => line.Trim().Length > 0).Select(line => line.Length - line.TrimStart().Length).DefaultIfEmpty().Min()
             : 0;
         return string.Join('\n', body.Select(line => line[Math.Min(indent, line.Length)..]));
+
+        string? NextLine()
+        {
+            var start = end + 1;
+            if (start > _text.Length)
+                return null;
+            end = _text.IndexOf('\n', start) is >= 0 and var found ? found : _text.Length;
+            return _text[start..end];
+        }
     }
 
     private void Skip()

@@ -1,0 +1,70 @@
+using System.Text;
+
+namespace OverlayNet.UnitTests.Input;
+
+/// <summary>Files as editors save them, and as people paste them.</summary>
+public sealed class SavedFileTests : ReaderFixture
+{
+    [Theory]
+    [MemberData(nameof(Formats))]
+    public void Encodings_and_line_endings_change_nothing(string format)
+    {
+        var (text, clean) = (SampleFiles.ByFormat[format], Read(format, SampleFiles.ByFormat[format]));
+        Assert.NotEmpty(clean.Result ?? "");
+        foreach (var encoding in new[]
+        {
+            Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode, new UnicodeEncoding(false, false), Encoding.UTF32, Encoding.Latin1,
+        })
+            Assert.All(["\n", "\r\n", "\r"], ending => Assert.Equal(clean, Read(format, text.Replace("\n", ending), encoding)));
+        Assert.Equal(clean, Read(format, text.Replace("\n", "\n\ufeff")));
+    }
+
+    [Theory]
+    [MemberData(nameof(Formats))]
+    public void A_Markdown_fence_is_named(string format) => Assert.Matches("input(:|, line )1:.*Markdown code fence",
+        Read(format, $"```text\n{SampleFiles.ByFormat[format]}\n```\n").Messages);
+
+    [Theory]
+    [InlineData("cluster", "networks:\n_ app: {}")]
+    [InlineData("cluster", "networks:\n  app: {mtu:_1400}")]
+    [InlineData("cluster", "networks:\n  app: {subnet: 10.1._0.0/24}")]
+    [InlineData("compose", "services: {a: {}}\n__networks: {}")]
+    [InlineData("compose", "services:\n  web: {ports:_80}")]
+    [InlineData("compose", "services:\n  web: {expose: [80_]}")]
+    [InlineData("configuration", "node:\n  name:_a\n  dc: b")]
+    [InlineData("configuration", "log:\n  level: info_")]
+    [InlineData("swarm", "[\n_{}]")]
+    [InlineData("consul-json", "{\n\"name\":_\"a\"}")]
+    [InlineData("keepalived", "a {\n__priority 5\n}")]
+    public void A_non_breaking_space_is_named(string format, string text) =>
+        Assert.Matches("input(:|, line )2:.*non-breaking space", Read(format, text.Replace('_', '\u00a0')).Messages);
+
+    [Theory]
+    [InlineData("cluster", "networks:\n  app:\n  \tmtu: 1400")]
+    [InlineData("compose", "services:\n  web:\n\timage: a")]
+    [InlineData("configuration", "node:\n  name: a\n\tdc: b")]
+    [InlineData("consul-json", "{\n\n\"name\": \"a\tb\"}")]
+    public void A_tab_is_named(string format, string text) => AssertRefused(format, text, 3, " tab");
+
+    [Fact]
+    public void Tabs_and_pasted_characters_are_accepted_where_they_are_valid()
+    {
+        Assert.Contains("web:",
+            Accepted("compose", "# a\u00a0b\nservices:\n  web:\n    command: |\n      a:\n      \tb\u00a0\n      ```\n"));
+        Assert.Equal("[node.name, a]", Accepted("configuration", "node:\n  \tname: a"));
+        Assert.Equal("[node.name, a]", Accepted("configuration", "node:\n\tname: a"));
+    }
+
+    [Theory]
+    [InlineData("compose", "dnsrr udp true host}")]
+    [InlineData("swarm", "dnsrr tcp host Spec Name Ports Subnet")]
+    [InlineData("consul-hcl", "service https localhost interval true false")]
+    [InlineData("consul-json", "services name address port")]
+    [InlineData("keepalived", "TCP")]
+    public void Letter_case_is_ignored_where_the_files_own_program_ignores_it(string format, string words)
+    {
+        var text = SampleFiles.ByFormat[format];
+        Assert.All(words.Split(' '), word => Assert.All([word.ToUpperInvariant(), word.ToLowerInvariant()],
+            other => Assert.Equal(Accepted(format, text), Accepted(format, text.Replace(word, other)))));
+    }
+}

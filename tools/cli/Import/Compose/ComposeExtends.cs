@@ -1,0 +1,73 @@
+using OverlayNet.Contracts.Input;
+
+namespace OverlayNet.Tools.Import.Compose;
+
+/// <summary>Resolves <c>extends</c> in one project. Each file and each service is resolved once, however many others use it.</summary>
+/// <param name="readServices">The <c>services</c> of a file as they are written. The place names the file.</param>
+internal sealed class ComposeExtends(Func<string, Place, MapNode> readServices, ComposeSchema schema,
+    InputBudget budget, List<Problem> problems)
+{
+    private readonly Dictionary<MapNode, Definition> _inFiles = new(ReferenceEqualityComparer.Instance);
+    private readonly Dictionary<MapNode, MapNode> _resolved = new(ReferenceEqualityComparer.Instance);
+
+    /// <param name="Siblings">The services of its document; null: they are looked up in its file.</param>
+    /// <param name="Directory">Where its relative paths start.</param>
+    private sealed record Definition(string Name, MapNode Service, MapNode? Siblings, string Directory);
+
+    public MapNode Resolve(MapNode services, string directory) => services with
+    {
+        Entries = [.. services.Entries.Select(entry => entry.Value is MapNode service
+            ? entry with { Value = Resolve(new Definition(entry.Key, service, services, directory)) }
+            : entry)],
+    };
+
+    // A loop, because a chain may be thousands of services long.
+    private MapNode Resolve(Definition start)
+    {
+        var (chain, seen) = (new Stack<MapNode>(), new HashSet<MapNode>(ReferenceEqualityComparer.Instance));
+        MapNode? result = null;
+        for (var next = start; next is not null && !_resolved.TryGetValue(next.Service, out result); next = ParentOf(next))
+        {
+            if (!seen.Add(next.Service))
+            {
+                problems.Add(new Problem(chain.Peek()["extends"]!.Place, $"service '{next.Name}' extends itself",
+                    "remove one 'extends' entry of the cycle"));
+                break;
+            }
+            chain.Push(next.Service);
+        }
+        foreach (var service in chain)
+            _resolved[service] = result = result is null ? service : Extend(result, service);
+        return result!;
+    }
+
+    private MapNode Extend(MapNode parent, MapNode service)
+    {
+        budget.Repeat(service["extends"]!.Place, parent);
+        var merged = ComposeMerge.Merge(parent, service);
+        return merged with { Entries = [.. merged.Entries.Where(entry => entry.Key != "extends")] };
+    }
+
+    private Definition? ParentOf(Definition child)
+    {
+        if (child.Service["extends"] is not { } extends)
+            return null;
+        var name = (extends as MapNode)?.Text("service") ?? (extends as TextNode)?.Text ?? "";
+        var parent = (extends as MapNode)?.Text("file") is { } file
+            ? InFile(Path.Combine(child.Directory, file), name, extends.Place)
+            : child.Siblings is null ? InFile(child.Service.Place.File, name, extends.Place)
+            : child.Siblings.Map(name) is { } sibling ? child with { Name = name, Service = sibling } : null;
+        if (parent is null)
+            problems.Add(new Problem(extends.Place, $"there is no service '{name}' to extend", "name a service that the file defines"));
+        return parent;
+    }
+
+    private Definition? InFile(string path, string name, Place referrer)
+    {
+        if (readServices(path, referrer).Map(name) is not { } service)
+            return null;
+        var directory = Path.GetDirectoryName(Path.GetFullPath(path))!;
+        return _inFiles.GetValueOrDefault(service)
+            ?? (_inFiles[service] = new Definition(name, schema.ReadService(service), null, directory));
+    }
+}

@@ -1,0 +1,43 @@
+using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
+
+namespace OverlayNet.Tools.Import;
+
+/// <summary>Turns another program's names for one kind of object into DNS labels. No two get the same, and a change gets a note.</summary>
+/// <param name="kind">service, vip or group.</param>
+internal sealed class ImportedNames(string kind, Imported into, bool keepUnderscores = false)
+{
+    private const int MaxStem = 60, MaxLabel = 63;
+    private readonly Dictionary<string, string> _byOriginal = [], _originals = [];
+    private readonly Dictionary<string, int> _lastNumbers = [];
+
+    public bool Has(string original) => _byOriginal.ContainsKey(original);
+
+    /// <summary>The same label for each use of a name.</summary>
+    public string Of(Place place, string original) => _byOriginal.GetValueOrDefault(original) ?? Add(place, original);
+
+    /// <summary>A new label, even if another object has the same name.</summary>
+    /// <param name="place">Null: the import made the name up, so there is no change to report.</param>
+    /// <param name="suffix">Tells objects with the same name apart.</param>
+    public string Add(Place? place, string original, string suffix = "")
+    {
+        var stem = string.Join('-',
+            DnsLabel.From($"{original} {suffix}", keepUnderscores, int.MaxValue).Split('-', StringSplitOptions.RemoveEmptyEntries));
+        stem = DnsLabel.From(stem == "tasks" || stem.All(char.IsAsciiDigit) ? $"{kind}-{stem}" : stem, keepUnderscores, MaxStem);
+        var label = stem;
+        while (!_originals.TryAdd(label, original))
+        {
+            var number = $"-{_lastNumbers[stem] = _lastNumbers.GetValueOrDefault(stem, 1) + 1}";
+            label = stem[..Math.Min(stem.Length, MaxLabel - number.Length)] + number;
+        }
+        if (place is not null && label != original)
+        {
+            var reason = label != stem ? $"'{_originals[stem]}' took the name '{stem}' first"
+                : suffix.Length > 0 ? "another one has the same name"
+                : $"a name must be a lower-case DNS label of at most {MaxStem} characters";
+            into.Rename(place, $"'{original}'", label, reason);
+        }
+        _byOriginal.TryAdd(original, label);
+        return label;
+    }
+}
