@@ -6,7 +6,7 @@ namespace OverlayNet.UnitTests.Fuzzing;
 public sealed class FileFuzzTests(ITestOutputHelper output)
 {
     private const int Count = 500;
-    private static readonly FuzzTarget[] Targets = [.. TextTargets.All];
+    private static readonly FuzzTarget[] Targets = [.. TextTargets.All, .. DataTargets.All];
 
     public static TheoryData<string> Names => [.. Targets.Select(target => target.Name)];
 

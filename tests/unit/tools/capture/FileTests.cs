@@ -132,7 +132,7 @@ public sealed class FileTests
         }
     }
 
-    private static byte[] Written(out byte[][] frames)
+    internal static byte[] Written(out byte[][] frames)
     {
         frames = [.. Enumerable.Range(0, 7).Select(i => Frames.Udp("10.0.0.1", "10.0.0.2", 1, 2, new byte[i]))];
         var stream = new MemoryStream();
