@@ -334,9 +334,10 @@ internal sealed partial class FloatingVipRunner : IDisposable
     // What is no longer wanted goes; what is wanted otherwise is ended, which hands it over, and started anew.
     private void End(IReadOnlyList<FloatingVipPlan> plans, NetlinkSocket socket)
     {
+        var bySet = plans.ToDictionary(plan => plan.Set);
         foreach (var (set, instance) in _instances)
         {
-            var plan = plans.FirstOrDefault(plan => plan.Set == set);
+            var plan = bySet.GetValueOrDefault(set);
             if (plan is not null && (instance.ConvertsTo(plan)
                 || (plan.Fingerprint == instance.Plan.Fingerprint && MayHave(plan, instance.Newest, socket))))
             {
@@ -355,7 +356,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
                 states.StopIfRefused();
         }
         foreach (var entry in _journal.Entries.Where(
-            entry => !_instances.ContainsKey(entry.Set) && plans.All(plan => plan.Set != entry.Set)).ToList())
+            entry => !_instances.ContainsKey(entry.Set) && !bySet.ContainsKey(entry.Set)).ToList())
             _footprint.Clean(entry);
     }
 
