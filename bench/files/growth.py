@@ -29,7 +29,8 @@ def run(command: str, files: dict[str, str], code: int = 0, socket: str = "absen
         words = ["/usr/bin/time", "-f", "%M", PROGRAM, "--socket", socket, *command.split(), *(["input"] if files else [])]
         for _ in range(rounds):
             with open(f"{directory}/errors", "w") as errors:
-                child = subprocess.Popen(words, cwd=directory, stdout=subprocess.DEVNULL, stderr=errors, env={"DOCKER_HOST": "unix://absent"})
+                child = subprocess.Popen(words, cwd=directory, stdout=subprocess.DEVNULL, stderr=errors,
+                                         env={"DOCKER_HOST": "unix://absent"})
                 _, status, usage = os.wait4(child.pid, 0)
             said = Path(directory, "errors").read_text()
             if os.waitstatus_to_exitcode(status) != code or (code == 2 and "the limit of" not in said):

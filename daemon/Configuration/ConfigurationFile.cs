@@ -35,7 +35,7 @@ internal sealed class ConfigurationFile(string file)
         try
         {
             // Earlier releases accepted such tabs, and an upgrade must not keep the daemon from starting.
-            var documents = YamlTree.Read(file, _reader.Read(file), _reader.Budget, problems, acceptsTabs: true);
+            var documents = YamlTree.Read(file, _reader.Read(file), _reader.Budget, problems, new YamlOptions(AcceptsTabs: true));
             documents.RemoveAll(document => document is TextNode { Text: "" });
             if (documents is [_, var second, ..])
                 problems.Add(new Problem(second.Place, "a second YAML document begins here, but only one is allowed",

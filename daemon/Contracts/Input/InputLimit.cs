@@ -21,7 +21,7 @@ public sealed class InputLimit
         Range = new(4096, "this range exceeds", "addresses", "list only the addresses that are in use"),
         Addresses = new(100_000, "the virtual servers exceed", "addresses", "list only the addresses that are in use"),
         Objects = new(16_384, "the files exceed", "objects", "apply them in parts, each with its own 'name:'"),
-        ListItems = new(16_384, "this setting exceeds", "items", "remove some of them"),
+        Entries = new(16_384, "this list or mapping exceeds", "entries", "shorten it, or apply it in parts with different 'name:' keys"),
         Aliases = new(1024, "this service exceeds", "aliases on one network", "remove some of them"),
         Ports = new(4096, "this service exceeds", "ports", "remove entries from 'expose', or use port ranges");
 

@@ -4,6 +4,10 @@ using YamlDotNet.Core.Events;
 
 namespace OverlayNet.Contracts.Input;
 
+/// <param name="AcceptsTabs">A tab after the spaces of an indentation counts as one space.</param>
+/// <param name="Entries">For each list and mapping.</param>
+public readonly record struct YamlOptions(bool AcceptsTabs = false, InputLimit? Entries = null);
+
 /// <summary>YAML, and so JSON, as a tree with places. Aliases and merge keys are resolved, and duplicate keys are reported.</summary>
 public sealed class YamlTree
 {
@@ -12,25 +16,24 @@ public sealed class YamlTree
     private readonly YamlIndentation _indentation;
     private readonly Scanner _scanner;
     private readonly Parser _parser;
-    private readonly bool _acceptsTabs;
+    private readonly YamlOptions _options;
 
     // Null while the anchored value is still being read.
     private Dictionary<string, FileNode?> _anchors = [];
     private int _values;
 
-    private YamlTree(string file, string text, InputBudget budget, List<Problem> problems, bool acceptsTabs)
+    private YamlTree(string file, string text, InputBudget budget, List<Problem> problems, YamlOptions options)
     {
-        (_indentation, _budget, _problems, _acceptsTabs) = (new YamlIndentation(file, text), budget, problems, acceptsTabs);
+        (_indentation, _budget, _problems, _options) = (new YamlIndentation(file, text), budget, problems, options);
         _scanner = new Scanner(new StringReader(_indentation.Text));
         _parser = new Parser(_scanner);
     }
 
     /// <summary>The file's documents; those before a place that cannot be read.</summary>
-    /// <param name="acceptsTabs">A tab after the spaces of an indentation counts as one space.</param>
     /// <exception cref="InputException">The text exceeds a limit.</exception>
-    public static List<FileNode> Read(string file, string text, InputBudget budget, List<Problem> problems, bool acceptsTabs = false)
+    public static List<FileNode> Read(string file, string text, InputBudget budget, List<Problem> problems, YamlOptions options = default)
     {
-        var (tree, documents) = (new YamlTree(file, text, budget, problems, acceptsTabs), new List<FileNode>());
+        var (tree, documents) = (new YamlTree(file, text, budget, problems, options), new List<FileNode>());
         try
         {
             while (tree.Next() is not StreamEnd)
@@ -115,6 +118,7 @@ public sealed class YamlTree
             if (at is not MappingStart { Style: MappingStyle.Block })
                 CheckIndentation(at, isBlock);
             items.Add(Node(at, depth + 1));
+            _options.Entries?.Check(items[^1].Place, items.Count);
         }
         return new ListNode(place, items);
     }
@@ -128,6 +132,7 @@ public sealed class YamlTree
             // A key and its value count as one.
             _values--;
             var (key, value) = (Node(at, depth + 1), Node(Next(), depth + 1));
+            _options.Entries?.Check(key.Place, entries.Count + 1);
             if (key is not TextNode { Text: var name, IsQuoted: var isQuoted })
                 _problems.Add(new Problem(key.Place, "a list or a mapping cannot be a key", "write 'key: value'"));
             else if (!isQuoted && name == "<<")
@@ -151,7 +156,7 @@ public sealed class YamlTree
 
     private void CheckIndentation(ParsingEvent at, bool isBlock)
     {
-        if (isBlock && !_acceptsTabs && _indentation.TabIn((int)at.Start.Line) is { } tab)
+        if (isBlock && !_options.AcceptsTabs && _indentation.TabIn((int)at.Start.Line) is { } tab)
             _problems.Add(tab);
     }
 

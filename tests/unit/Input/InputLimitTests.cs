@@ -74,8 +74,9 @@ public sealed class InputLimitTests : ReaderFixture
         AssertRefused("keepalived", $"include {Each(30, _ => "{,}")}", 1, "200,000 file names");
         AssertRefused("keepalived", $"~SEQ(I, 30000) include {Write("empty", "")}", 1, "20,000 files");
         AssertRefused("env", "A=a\n" + Each(40, _ => "A=$A$A\n"), 25, "32,000,000 characters");
-        AssertRefused("cluster", "networks:\n" + Each(20_000, n => $"  n{n}:\n"), 16_386, "16,384 objects");
-        AssertRefused("cluster", $"services:\n  a: {{ports: [{Each(20_000, n => $"{n}, ")}]}}", 2, "16,384 items");
+        AssertRefused("cluster", "networks:\n" + Each(20_000, n => $"  n{n}:\n"), 16_386, "16,384 entries");
+        AssertRefused("cluster", "networks: {a: }\nvips:\n" + Each(16_384, n => $"  v{n}:\n"), 16_386, "16,384 objects");
+        AssertRefused("cluster", $"services:\n  a: {{ports: [{Each(20_000, n => $"{n}, ")}]}}", 2, "16,384 entries");
         AssertRefused("compose", $"services:\n  a: {{expose: [{Each(4097, n => $"{n}, ")}]}}", 2, "4,096 ports");
         AssertRefused("compose", $"services:\n  a: {{links: [{Each(1025, n => $"'a:b{n}', ")}]}}", 2, "1,024 aliases");
     }

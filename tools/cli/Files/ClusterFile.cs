@@ -37,7 +37,7 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
     /// <exception cref="InputException">The files exceed a limit.</exception>
     public void Read(string file, string text)
     {
-        foreach (var document in YamlTree.Read(file, text, _budget, Problems))
+        foreach (var document in YamlTree.Read(file, text, _budget, Problems, new YamlOptions(Entries: InputLimit.Entries)))
         {
             if (document is MapNode map)
                 Read(map);
@@ -191,7 +191,6 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
     /// <summary>What would be typed on the command line.</summary>
     private List<string> Words(Option option, MapEntry setting)
     {
-        InputLimit.ListItems.Check(setting.Place, PlacesIn(setting.Value).Count());
         var words = new List<string>();
         void Add(FileNode value, string? prefix = null)
         {
