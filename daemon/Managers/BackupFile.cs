@@ -83,11 +83,10 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
     {
         try
         {
-            // Opening a pipe waits for a writer, and a pipe cannot be verified before it is kept.
-            if (Path.Exists(path) && Descriptor.RegularFileLength(path) is null)
+            if (Path.Exists(path) && !FileOps.IsRegular(path) && !FileOps.IsPipe(path))
                 throw new InvalidDataException($"{path} cannot be read as a backup: " +
                     (Directory.Exists(path) ? "the path is a directory" : "the path does not lead to a regular file"));
-            using var file = File.OpenRead(path);
+            using var file = FileOps.IsPipe(path) ? BackupPipe.Read(path) : File.OpenRead(path);
             return read(new BackupReader(file, path));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)

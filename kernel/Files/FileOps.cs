@@ -64,7 +64,9 @@ public static class FileOps
     }
 
     /// <summary>False for a directory, pipe or device. Symbolic links are followed.</summary>
-    public static bool IsRegular(string path) => Libc.IsRegularFile(path);
+    public static bool IsRegular(string path) => Libc.RegularFileLength(path) is not null;
+
+    public static bool IsPipe(string path) => Libc.IsPipe(path);
 
     /// <summary>As the shell matches a file name: a wildcard does not match a leading dot (FNM_PERIOD).</summary>
     public static bool NameMatches(string pattern, string name) => Libc.Fnmatch(pattern, name, flags: 4) == 0;

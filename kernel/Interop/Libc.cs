@@ -202,12 +202,12 @@ internal static unsafe partial class Libc
             : throw Failure(path);
     }
 
-    internal static bool IsRegularFile(string path)
+    internal static bool IsPipe(string path)
     {
-        // struct statx: stx_mode at 28. STATX_TYPE, S_IFMT and S_IFREG.
-        const int type = 1, typeMask = 0xf000, regular = 0x8000;
+        // struct statx: stx_mode at 28. STATX_TYPE, S_IFMT and S_IFIFO.
+        const int type = 1, typeMask = 0xf000, pipe = 0x1000;
         var status = stackalloc byte[256];
-        return Stat(path, type, status) && (*(ushort*)(status + 28) & typeMask) == regular;
+        return Stat(path, type, status) && (*(ushort*)(status + 28) & typeMask) == pipe;
     }
 
     /// <summary>The user and group that own what a path leads to.</summary>

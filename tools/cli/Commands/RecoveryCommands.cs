@@ -79,7 +79,7 @@ internal static class RecoveryCommands
         path is "" or "-" || Path.GetFullPath(path).Split('/') is [_, "dev", "stdin" or "stdout" or "stderr" or "fd", ..]
             or [_, "proc", "self", ..]
             ? throw new CommandFailure(ExitCodes.BadInput,
-                $"file '{path}': a backup must be a regular file, not standard input, standard output or a pipe",
+                $"file '{path}': a backup must be a regular file, not standard input or output",
                 "give the path of a file on this host, such as /root/registry.backup")
             : Path.GetFullPath(path);
 

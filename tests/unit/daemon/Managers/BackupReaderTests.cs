@@ -87,4 +87,23 @@ public sealed class BackupReaderTests
 
     private static void Refused(Stream file, string message) => Assert.Contains(message,
         Assert.Throws<InvalidDataException>(() => new BackupReader(file, "f").Read()).Message, StringComparison.Ordinal);
+
+    [Fact]
+    public async Task A_named_pipe_is_read_like_a_file()
+    {
+        using var directory = new TempDirectory();
+        var pipe = directory.File("pipe");
+        await System.Diagnostics.Process.Start("mkfifo", pipe).WaitForExitAsync();
+
+        Assert.Equal(3000, Load(TextOf(3000, 1000)).Content.Count);
+        Assert.Contains("pipe:1: the file is not", Assert.Throws<InvalidDataException>(() => Load("other text\n")).Message);
+        Assert.Contains("no program writes", Assert.Throws<InvalidDataException>(() => BackupFile.Load(pipe)).Message);
+
+        BackupFile Load(string text)
+        {
+            File.WriteAllText(directory.File("source"), text);
+            using var writer = System.Diagnostics.Process.Start("cp", [directory.File("source"), pipe]);
+            return BackupFile.Load(pipe);
+        }
+    }
 }
