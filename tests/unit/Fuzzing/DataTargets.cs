@@ -3,7 +3,12 @@ using System.Text;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Runtimes.Cni;
+using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Diagnosis.Probing;
+using OverlayNet.Tools.Diagnosis.Trace;
+using OverlayNet.Tools.Netavark;
 using OverlayNet.Tools.Output;
 using OverlayNet.UnitTests.Daemon.Managers;
 using OverlayNet.UnitTests.Tools.Capture;
@@ -31,6 +36,14 @@ internal static class DataTargets
         Value<FormatException>("route", VirtualRoute.Parse, "0.0.0.0/0,via=192.0.2.1,metric=50,table=7", "2001:db8::/32,interface=eth0"),
         Value<FormatException>("rule", VirtualRule.Parse, "from:192.0.2.100/32,table=100,priority=5"),
         Value<CommandFailure>("template", text => OverlayNet.Tools.Parsing.Template.Parse(text, ["name", "id"]), "{{.Name}} {{.ID}}"),
+        Value<CommandFailure>("ssh URL", text => SshHost.Parse("--host", text), "ssh://me@[2001:db8::1]:22/run/a.sock"),
+        Value<CommandFailure>("trace target", TraceTarget.Parse, "web.app:80", "[2001:db8::1]:443"),
+        Value<CommandFailure>("netavark request", NetavarkPlugin.Parse, """{"name": "app", "options": {"a": "b"}}"""),
+        Value<CniException>("CNI arguments", CniArguments.Parse, "IgnoreUnknown=1;K8S_POD_NAME=web"),
+        new("resolv.conf", [[.. "nameserver 192.0.2.53\noptions rotate timeout:2 use-vc"u8], [.. "nameserver fe80::1%1"u8]],
+            (input, _) => OverlayNet.Dns.Forward.ResolvConf.Parse(Text(input)).Servers.Count > 0),
+        new("iptables counters", [[.. "*filter\n[1:2] -A INPUT -p tcp -j DROP\nCOMMIT"u8]],
+            (input, _) => LegacyCounters.Parse("ip", Text(input)).ToList().Count > 0),
         new("duration", [[.. "1h30m"u8], [.. "2.5s"u8]], (input, _) => Durations.Parse(Text(input), Durations.Second) is not null),
         new("host ports", [[.. "[::1]:8080-8081:80-81/udp"u8]], (input, directory) => HostPorts.Parse(Text(input), out _) is not null),
     ];
