@@ -42,6 +42,7 @@ def run(command: str, files: dict[str, str], code: int = 0, socket: str = "absen
 def with_manager(text: str) -> dict[str, Cost]:
     """Takes a cluster file through its life on a new manager. The manager's time includes programming its own node."""
     steps = [("apply --dry-run", "apply --dry-run -f", text, 3), ("apply", "apply -f", text, 0), ("apply again", "apply -f", text, 0),
+             ("apply changes", "apply -f", text.replace("}\n", ", labels: [a=b]}\n"), 0),
              ("export", "export", "", 0), ("apply --prune", "apply --prune -f", "name: big", 0)]
     costs = {}
     with measure.cluster("onf", 1) as cluster:

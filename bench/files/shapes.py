@@ -53,7 +53,7 @@ def cluster_files(count: int) -> dict[str, str]:
     return {
         "services": head + each(count, "  s$n: {network: big, ports: ['80'], aliases: [a$n]}\n"),
         "published services": head + each(count, "  s$n: {network: big, ports: ['$port:80']}\n"),
-        "backends": head + "  web:\n    network: big\n    ports: ['80']\n    backends:\n" + each(count, "      - 10.2.$ip:80\n"),
+        "external backends": head + each(count, "  s$n: {network: big, ports: ['80'], backends: ['10.2.$ip:80']}\n"),
         "networks": "name: big\nnetworks:\n" + each(count, "  n$n: {subnet: 10.$ip.0/24}\n"),
     }
 
