@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -53,7 +54,7 @@ internal sealed class MergedObjects
                 problems.Add(new ApplyProblem { Object = i, Error = e.Error });
             }
         }
-        merged.RemoveMovedBackends();
+        merged.Finish();
         return request with { Objects = merged._objects };
     }
 
@@ -67,12 +68,13 @@ internal sealed class MergedObjects
         if (_withoutIPv6.Contains(service.Network) && BackendSpecs.Parse(service.Backends).Any(backend => backend.Host.Contains(':')))
             service = service with { Network = service.Network + IPv6Suffix };
         var wanted = new Pool(service, position);
+        HashSet<string> replaced = [.. wanted.Members.SelectMany(member => new[] { member.Identity, member.Place })];
         // An import by an earlier release has the same backends, and none of the labels.
         var pool = _byTags.GetValueOrDefault(wanted.TaggedKey)
             ?? (_byName.GetValueOrDefault((service.Network, service.Name)) is { } one
                 && one.Key == wanted.Key && one.Service.Name == service.Name && one.Added.Count == 0
                 && one.Service.Labels?.ContainsKey(ConsulLabels.Service) != true && one.Service.Backends is [_, ..]
-                && IsReplaced(one.Service, service) ? one : null);
+                && IsReplaced(one, replaced) ? one : null);
         if (pool is null)
         {
             wanted.Service = WithFreeName(wanted);
@@ -80,14 +82,14 @@ internal sealed class MergedObjects
         }
         else
         {
-            var combined = Combine(pool.Service, service);
+            var combined = Combine(pool, wanted, replaced);
             if (_byTags.GetValueOrDefault(pool.TaggedKey) == pool)
                 _byTags.Remove(pool.TaggedKey);
             pool.Service = combined;
             _byTags[pool.TaggedKey] = pool;
         }
-        pool.Added.UnionWith(Replaces(service));
-        _objects[pool.Position ??= position] = new WantedObject { Service = pool.Service };
+        pool.Added.UnionWith(replaced);
+        pool.Position ??= position;
     }
 
     private void AddPool(Pool pool)
@@ -127,38 +129,50 @@ internal sealed class MergedObjects
     }
 
     /// <summary>If the two have different checks, each backend keeps its own.</summary>
-    private ServiceCreateRequest Combine(ServiceCreateRequest before, ServiceCreateRequest wanted)
+    /// <param name="replaced">The identities and places of the new backends.</param>
+    /// <returns>The pool's other settings.</returns>
+    private ServiceCreateRequest Combine(Pool pool, Pool other, HashSet<string> replaced)
     {
-        var (old, added) = (BackendSpecs.Parse(before.Backends), BackendSpecs.Parse(wanted.Backends));
+        var (before, wanted, old, added) = (pool.Service, other.Service, pool.Members, other.Members);
         var (oldCheck, newCheck, health) = (CheckOf(before), CheckOf(wanted), before.Health);
-        if (old.Count + added.Count == 0 || IsReplaced(before, wanted))
+        if (old.Count + added.Count == 0 || IsReplaced(pool, replaced))
             health = wanted.Health;
         else if (newCheck is not null && oldCheck?.Words.SequenceEqual(newCheck.Words) != true)
-            added = [.. added.Select(backend => backend with { Checks = backend.Checks ?? [newCheck] })];
-        else if (newCheck is null && oldCheck is not null && added.Any(backend => backend.Checks is null) && !HasContainers(before))
-            (old, health) = ([.. old.Select(backend => backend with { Checks = backend.Checks ?? [oldCheck] })], null);
-        var replaced = Replaces(wanted);
-        var backends = old.Where(backend => !replaced.Contains(Identity(backend)) || replaced.Contains(backend.Place())).Concat(added)
-            .GroupBy(backend => backend.Place(), (_, versions) => versions.Last().Spec());
+            added.ForEach(member => member.KeepCheck(newCheck));
+        else if (newCheck is null && oldCheck is not null && added.Exists(one => one.Backend.Checks is null) && !HasContainers(before))
+        {
+            old.ForEach(member => member.KeepCheck(oldCheck));
+            health = null;
+        }
+        old.RemoveAll(member => replaced.Contains(member.Identity) && !replaced.Contains(member.Place));
+        foreach (var member in added)
+        {
+            if (old.FindIndex(one => one.Place == member.Place) is >= 0 and var same)
+                old[same] = member;
+            else
+                old.Add(old.Count < BackendSpecs.MaxCount ? member : throw BackendSpecs.TooMany(member.Place));
+        }
         var labels = (wanted.Labels ?? []).UnionBy((before.Labels ?? []).Where(label => label.Key != ConsulLabels.Tags), one => one.Key);
-        return before with { Backends = [.. backends], Health = health, Ports = before.Ports ?? wanted.Ports, Labels = new(labels) };
+        return before with { Health = health, Ports = before.Ports ?? wanted.Ports, Labels = new(labels) };
     }
 
-    /// <summary>An instance whose tags have changed, as after a promotion, leaves its old service.</summary>
-    private void RemoveMovedBackends()
+    /// <summary>Writes the changed services. An instance whose tags have changed, as after a promotion, leaves its old one.</summary>
+    private void Finish()
     {
-        foreach (var siblings in _pools.GroupBy(pool => pool.Key).Where(same => same.Any(pool => pool.Added.Count > 0)))
+        foreach (var siblings in _pools.GroupBy(pool => pool.Key))
         {
             var added = siblings.SelectMany(pool => pool.Added).ToHashSet();
-            foreach (var pool in siblings.Where(pool => Identities(pool.Service).Except(pool.Added).Any(added.Contains)))
+            foreach (var pool in siblings)
             {
-                var kept = BackendSpecs.Parse(pool.Service.Backends)
-                    .Where(backend => pool.Added.Contains(Identity(backend)) || !added.Contains(Identity(backend)));
-                var item = new WantedObject { Service = pool.Service with { Backends = [.. kept.Select(backend => backend.Spec())] } };
+                var isChanged = pool.Added.Count > 0;
+                if (added.Count > 0)
+                    isChanged |= pool.Members.RemoveAll(one => added.Contains(one.Identity) && !pool.Added.Contains(one.Identity)) > 0;
+                if (isChanged)
+                    pool.Service = pool.Service with { Backends = [.. pool.Members.Select(member => member.Backend.Spec())] };
                 if (pool.Position is { } position)
-                    _objects[position] = item;
-                else
-                    _objects.Add(item);
+                    _objects[position] = _objects[position] with { Service = pool.Service };
+                else if (isChanged)
+                    _objects.Add(new WantedObject { Service = pool.Service });
             }
         }
     }
@@ -169,24 +183,30 @@ internal sealed class MergedObjects
     private static ExternalCheck? CheckOf(ServiceCreateRequest service) =>
         HealthSpecs.Parse(service.Health, null) is { } check ? new ExternalCheck(check, HealthWords.Of(check)!) : null;
 
-    private bool IsReplaced(ServiceCreateRequest before, ServiceCreateRequest wanted) =>
-        Replaces(wanted).IsSupersetOf(Identities(before)) && !HasContainers(before);
+    private bool IsReplaced(Pool pool, HashSet<string> replaced) =>
+        pool.Members.TrueForAll(member => replaced.Contains(member.Identity)) && !HasContainers(pool.Service);
 
-    /// <summary>An ID is unique on its host. A backend from an earlier release has none.</summary>
-    private static string Identity(ExternalBackend backend) =>
-        backend.Labels?.GetValueOrDefault(ConsulLabels.Id) is { } id
+    private sealed class Member(ExternalBackend backend)
+    {
+        public ExternalBackend Backend { get; private set; } = backend;
+
+        public string Place { get; } = backend.Place();
+
+        /// <summary>An ID is unique on its host. A backend from an earlier release has none.</summary>
+        public string Identity { get; } = backend.Labels?.GetValueOrDefault(ConsulLabels.Id) is { } id
             ? $"{backend.Labels.GetValueOrDefault(ConsulLabels.Meta + ConsulLabels.ImportedFrom, backend.Host)} {id}"
             : backend.Place();
 
-    private static IEnumerable<string> Identities(ServiceCreateRequest service) => BackendSpecs.Parse(service.Backends).Select(Identity);
-
-    /// <summary>The identities of the backends that a service's backends take the place of.</summary>
-    private static HashSet<string> Replaces(ServiceCreateRequest service) =>
-        [.. BackendSpecs.Parse(service.Backends).SelectMany(backend => new[] { Identity(backend), backend.Place() })];
+        /// <summary>Makes its service's check its own, unless it has some.</summary>
+        public void KeepCheck(ExternalCheck check) => Backend = Backend with { Checks = Backend.Checks ?? [check] };
+    }
 
     private sealed class Pool(ServiceCreateRequest service, int? position)
     {
         public ServiceCreateRequest Service { get; set; } = service;
+
+        /// <summary>Its backends, parsed once for all the hosts that are merged into it.</summary>
+        public List<Member> Members => field ??= [.. BackendSpecs.Parse(Service.Backends).Select(backend => new Member(backend))];
 
         /// <summary>Null: the request does not change it.</summary>
         public int? Position { get; set; } = position;

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -9,7 +10,8 @@ internal static class BackendSpecs
 {
     private const string Field = "backends",
         Remedy = "write HOST[:PORT][,weight=N], such as 192.0.2.31:5432, [2001:db8::31]:5432 or db.example.com:5432,weight=5";
-    private const int Most = 256, MostName = 253;
+    public const int MaxCount = 256;
+    private const int MostName = 253;
 
     /// <exception cref="RegistryException">One is malformed, or named twice.</exception>
     public static IReadOnlyList<ExternalBackend> Parse(IReadOnlyList<string>? specs)
@@ -23,9 +25,11 @@ internal static class BackendSpecs
                 throw Refuse.Invalid("duplicate-backend", Field, spec, "the service already has this backend", "list each backend once");
             backends.Add(backend);
         }
-        return backends.Count <= Most ? backends : throw Refuse.Invalid("too-many-backends", Field, specs![Most], $"a service has at " +
-            $"most {Names.Text(Most)} external backends", "split the backends over several services");
+        return backends.Count <= MaxCount ? backends : throw TooMany(specs![MaxCount]);
     }
+
+    public static RegistryException TooMany(string backend) => Refuse.Invalid("too-many-backends", Field, backend,
+        $"a service has at most {Names.Text(MaxCount)} external backends", "split the backends over several services");
 
     /// <exception cref="RegistryException">It is malformed.</exception>
     public static ExternalBackend Parse(string? spec)

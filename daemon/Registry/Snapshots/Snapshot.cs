@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -12,6 +14,7 @@ public sealed partial class Snapshot
 {
     /// <summary>The least length of an id's beginning that refers to the object, as in Docker's short ids.</summary>
     private const int MinIdPrefix = 4;
+    private static readonly ConditionalWeakTable<object, ILookup<string, string>> IdsByPrefix = [];
     private const string UsualInterface = "eth0";
 
     private static readonly ImmutableHashSet<string> NoIds = ImmutableHashSet<string>.Empty;
@@ -225,9 +228,15 @@ public sealed partial class Snapshot
         var named = scopes.SelectMany(scope => _byName.GetValueOrDefault(new NameKey(kind, scope, name)).All).ToList();
         if (named.Count > 0)
             return Lookup<T>.Of([.. named.Order(StringComparer.Ordinal).Select(id => objects[id])]);
-        return reference.Length < MinIdPrefix
-            ? Lookup<T>.None
-            : Lookup<T>.Of([.. objects.Values.Where(o => kind.IdOf(o).StartsWith(reference, StringComparison.Ordinal) && IsInScope(o))]);
+        if (reference.Length < MinIdPrefix)
+            return Lookup<T>.None;
+        // A cluster file may misspell a network in each of its services.
+        var ids = ReferenceEquals(kind, Kinds.Network)
+            ? IdsByPrefix.GetValue(objects,
+                _ => objects.Keys.ToLookup(id => id.PadRight(MinIdPrefix)[..MinIdPrefix]))[reference[..MinIdPrefix]]
+            : objects.Keys;
+        return Lookup<T>.Of([.. ids.Where(id => id.StartsWith(reference, StringComparison.Ordinal)).Select(id => objects[id])
+            .Where(IsInScope)]);
     }
 
     /// <summary>A service's backends. The time taken depends on their number, not on the size of the registry.</summary>

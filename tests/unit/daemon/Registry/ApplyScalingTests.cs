@@ -40,6 +40,24 @@ public sealed class ApplyScalingTests
         Assert.All(small, phase => Assert.InRange((double)large[phase.Key] / phase.Value, 5, 15));
     }
 
+    [Fact]
+    public void Merging_hosts_into_one_service_takes_linear_work_up_to_its_limit()
+    {
+        var problems = new List<ApplyProblem>();
+        Merge(257);
+
+        Assert.InRange(Merge(250) / Merge(25), 5, 15);
+        Assert.Equal((256, "too-many-backends"), (Assert.Single(problems).Object, problems[0].Error.Code));
+
+        double Merge(int hosts)
+        {
+            var objects = Enumerable.Range(0, hosts).Select(i => Of(Service(0, 0) with { Backends = [$"198.18.{Host(i)}:80"] })).ToList();
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            MergedObjects.Resolve(Snapshot.Empty, new() { Objects = objects, Merge = [.. Enumerable.Range(0, hosts)] }, problems);
+            return GC.GetAllocatedBytesForCurrentThread() - before;
+        }
+    }
+
     private static async Task<Dictionary<string, long>> MeasureAsync(ClusterRegistry registry, string shape, int count)
     {
         var work = new Dictionary<string, long>();
