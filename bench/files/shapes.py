@@ -61,7 +61,7 @@ def cluster_files(count: int) -> dict[str, str]:
 def oversized() -> dict[str, Case]:
     return {
         "size": ("import swarm", {"input": " " * (65 << 20)}),
-        "lines": ("apply -f", {"input": "- a\n" * 2_000_000}),
+        "lines": ("apply -f", {"input": each(600_000, "k$n: [a]\n")}),
         "objects": ("apply -f", {"input": cluster_files(100_000)["services"]}),
         "nesting": (COMPOSE, {"input": "[" * 1_000_000}),
         "aliases": (COMPOSE, {"input": "x-0: &a0 a\n" + each(30, "x-$n: &a$n [*a$before, *a$before]\n")}),

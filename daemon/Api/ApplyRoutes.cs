@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using static OverlayNet.Contracts.OverlayNetJson;
@@ -9,7 +10,7 @@ namespace OverlayNet.Daemon.Api;
 internal static class ApplyRoutes
 {
     /// <summary>Some tens of thousands of objects.</summary>
-    private const int Most = 16 << 20;
+    private static readonly int MaxBytes = InputLimit.RequestBytes.Max;
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [
@@ -23,7 +24,7 @@ internal static class ApplyRoutes
 
     private static async Task ApplyAsync(ApiCall call)
     {
-        var request = await call.BodyAsync(Default.ApplyRequest, strict: true, Most);
+        var request = await call.BodyAsync(Default.ApplyRequest, strict: true, MaxBytes);
         var report = await ClusterFileApplier.RunAsync(call.Registry, request, call.By, new PortCheck(call).RefuseHeld, call.Aborted);
         var switched = report.Changes
             .Where(change => change is { Done: true, Before.Network.Encrypted: not true, After.Network.Encrypted: true })

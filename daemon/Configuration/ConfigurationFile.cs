@@ -7,7 +7,10 @@ internal sealed class ConfigurationFile(string file)
 {
     // Longer than any setting's key.
     private const int MaxKey = 200;
-    private readonly InputReader _reader = new(InputLimit.ConfigurationBytes);
+
+    // Earlier releases accepted such padding and tabs, and an upgrade must not keep the daemon from starting.
+    private static readonly YamlOptions Options = new(AcceptsTabs: true);
+    private readonly InputReader _reader = new(InputLimit.ConfigurationBytes) { AcceptsNulPadding = true };
 
     /// <exception cref="ConfigurationException">The file cannot be read, is not valid YAML, or has a setting twice.</exception>
     public IEnumerable<(string Key, string Value, Place Place)> Settings()
@@ -34,8 +37,7 @@ internal sealed class ConfigurationFile(string file)
         var problems = new List<Problem>();
         try
         {
-            // Earlier releases accepted such tabs, and an upgrade must not keep the daemon from starting.
-            var documents = YamlTree.Read(file, _reader.Read(file), _reader.Budget, problems, new YamlOptions(AcceptsTabs: true));
+            var documents = YamlTree.Read(file, _reader.Read(file), _reader.Budget, problems, Options);
             documents.RemoveAll(document => document is TextNode { Text: "" });
             if (documents is [_, var second, ..])
                 problems.Add(new Problem(second.Place, "a second YAML document begins here, but only one is allowed",
@@ -54,7 +56,11 @@ internal sealed class ConfigurationFile(string file)
         MapNode map => map.Entries.SelectMany(entry => Flatten(entry.Value, path.Length == 0 ? entry.Key : $"{path}.{entry.Key}")),
         ListNode list when path.Length > 0 => [(path, string.Join(',', list.Items.Select(item => (item as TextNode)?.Text
             ?? throw Refuse(item.Place, $"{path}: this item is not a single value; put it in quotation marks"))), list.Place)],
+        TextNode { IsNothing: true } when IsSection(path) => [],
         TextNode text when path.Length > 0 => [(path, text.Text, text.Place)],
         _ => throw Refuse(node.Place, "write each setting as a 'key: value' line, and indent the keys of a section"),
     };
+
+    private static bool IsSection(string path) => OptionKeys.All.All(option => option.Key != path)
+        && OptionKeys.All.Any(option => option.Key.StartsWith($"{path}.", StringComparison.Ordinal));
 }

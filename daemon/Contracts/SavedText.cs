@@ -1,11 +1,14 @@
+using System.Buffers;
 using System.Text;
+using System.Text.Unicode;
 
 namespace OverlayNet.Contracts;
 
 /// <summary>Text as editors and shells save it.</summary>
 public static class SavedText
 {
-    private static readonly UTF8Encoding Strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    // The characters 0x80 to 0x9f, in which it differs from Latin-1.
+    private const string Windows1252 = "€?‚ƒ„…†‡ˆ‰Š‹Œ?Ž??‘’“”•–—˜™š›œ?žŸ";
 
     /// <summary>What a text's first bytes say it is. RFC 4627 section 3 has the patterns of zeros.</summary>
     public static (Encoding Encoding, int MarkBytes) EncodingOf(ReadOnlySpan<byte> start) => start switch
@@ -28,17 +31,24 @@ public static class SavedText
         var (other, mark) => Encoding.Convert(other, Encoding.UTF8, text, mark, text.Length - mark),
     };
 
-    /// <summary>The text, whatever it was saved as; what is not UTF-8 is taken for Latin-1, as old comments are.</summary>
+    /// <summary>The text, whatever it was saved as. A byte that is not UTF-8 is taken for Windows-1252, as in old comments.</summary>
     public static string Read(byte[] text)
     {
-        var utf8 = ToUtf8(text);
-        try
+        ReadOnlySpan<byte> rest = ToUtf8(text);
+        if (Utf8.IsValid(rest))
+            return Encoding.UTF8.GetString(rest);
+        var (characters, length) = (new char[rest.Length], 0);
+        while (Rune.DecodeFromUtf8(rest, out var rune, out var size) is var status && size > 0)
         {
-            return Strict.GetString(utf8);
+            if (status != OperationStatus.Done)
+                (rune, size) = (new Rune(rest[0] < 0xa0 ? Windows1252[rest[0] - 0x80] : (char)rest[0]), 1);
+            length += rune.EncodeToUtf16(characters.AsSpan(length));
+            rest = rest[size..];
         }
-        catch (DecoderFallbackException)
-        {
-            return Encoding.Latin1.GetString(utf8);
-        }
+        return new string(characters, 0, length);
     }
+
+    /// <summary>Lines of ASCII follow UTF-16, as when a shell appends to a file that PowerShell wrote.</summary>
+    public static bool IsMixed(ReadOnlySpan<byte> text) => EncodingOf(text).Encoding is UnicodeEncoding
+        && text[(text.LastIndexOf((byte)0) + 1)..] is [_, _, _, _, .., (byte)'\n'] tail && Utf8.IsValid(tail);
 }

@@ -110,7 +110,11 @@ public sealed class HclTree
         if (_text.AsSpan(_at).StartsWith("<<", StringComparison.Ordinal))
             return new TextNode(place, Heredoc(), IsQuoted: true);
         var isQuoted = _text[_at] == '"';
-        return new TextNode(place, Word(), isQuoted);
+        var word = Word();
+        return !isQuoted && word is ['0', 'x' or 'X', .. var digits]
+            && uint.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number)
+                ? new TextNode(place, number.ToString(CultureInfo.InvariantCulture))
+                : new TextNode(place, word, isQuoted);
     }
 
     private string Word()
@@ -125,10 +129,12 @@ public sealed class HclTree
 
     private string Quoted()
     {
-        var text = new StringBuilder();
+        var (text, braces) = (new StringBuilder(), 0);
         for (_at++; _at < _text.Length && _text[_at] != '\n'; _at++)
         {
-            if (_text[_at] == '"')
+            // Quotation marks inside ${...} do not end the string.
+            braces += _text[_at] switch { '{' when braces > 0 || _text[_at - 1] == '$' => 1, '}' when braces > 0 => -1, _ => 0 };
+            if (_text[_at] == '"' && braces == 0)
             {
                 _at++;
                 return text.ToString();

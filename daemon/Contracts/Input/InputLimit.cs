@@ -20,8 +20,10 @@ public sealed class InputLimit
         SearchedNames = new(200_000, "the include patterns search more than", "file names", "use fewer wildcards and braces"),
         Range = new(4096, "this range exceeds", "addresses", "list only the addresses that are in use"),
         Addresses = new(100_000, "the virtual servers exceed", "addresses", "list only the addresses that are in use"),
-        Objects = new(16_384, "the files exceed", "objects", "apply them in parts, each with its own 'name:'"),
-        Entries = new(16_384, "this list or mapping exceeds", "entries", "shorten it, or apply it in parts with different 'name:' keys"),
+        Objects = new(32_768, "the files exceed", "objects", "apply them in parts, each with its own 'name:'"),
+        RequestBytes = new(16 << 20, "the objects make a request larger than", null, "apply them in parts, each with its own 'name:'"),
+        ValueBytes = new(65_536, "a value of this object exceeds", "bytes", "shorten it"),
+        Entries = new(32_768, "this list or mapping exceeds", "entries", "shorten it, or apply it in parts with different 'name:' keys"),
         Aliases = new(1024, "this service exceeds", "aliases on one network", "remove some of them"),
         Ports = new(4096, "this service exceeds", "ports", "remove entries from 'expose', or use port ranges");
 

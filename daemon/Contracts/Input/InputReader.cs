@@ -12,6 +12,9 @@ public sealed class InputReader(InputLimit? size = null)
 
     public InputBudget Budget { get; } = new();
 
+    /// <summary>A file may end in NUL bytes, as after a crash.</summary>
+    public bool AcceptsNulPadding { get; init; }
+
     /// <inheritdoc cref="TextFile.Read"/>
     public string Read(string path)
     {
@@ -19,20 +22,25 @@ public sealed class InputReader(InputLimit? size = null)
         if (!_byIdentity.TryGetValue(identity, out var text))
         {
             Budget.Spend(InputLimit.Files, new Place(name, 1, 1));
-            _byIdentity[identity] = text = TextFile.Read(path, size ?? InputLimit.Bytes, Budget);
+            text = TextFile.Read(path, size ?? InputLimit.Bytes, Budget);
+            text = AcceptsNulPadding ? text.TrimEnd('\0') : text;
             if (text.IndexOf('\0') is >= 0 and var zero)
                 throw new InputException(new Place(name, text.AsSpan(0, zero).Count('\n') + 1, 1),
                     "this line has a NUL byte, so the file is binary, damaged or in two encodings",
                     "check that this is the right file, and save it as UTF-8");
+            _byIdentity[identity] = text;
         }
         return _byName[path] = _byName[name] = text;
     }
 
     /// <summary>Reads a file that another one names. A pipe or terminal there would make the command wait for ever.</summary>
+    /// <param name="referrer">Null: the command line names it.</param>
     /// <inheritdoc cref="TextFile.Read"/>
-    public string Read(string path, Place referrer) => path == "/dev/null" || FileOps.IsRegular(path)
-        ? Read(path)
-        : throw new InputException(referrer, $"{path} is not a regular file", "name a file, or remove it from the included directory");
+    public string Read(string path, Place? referrer) =>
+        referrer is null || FileOps.IsRegular(path) || path == "/dev/null" || !File.Exists(path)
+        || _byIdentity.ContainsKey(IdentityOf(path))
+            ? Read(path)
+            : throw new InputException(referrer, $"{path} is not a regular file", "name a file, or remove it from the included directory");
 
     /// <summary>Call it before parsing a file that has been read. Each time after the first counts as an expansion.</summary>
     /// <exception cref="InputException">The input expands past a limit.</exception>

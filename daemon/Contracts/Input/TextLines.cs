@@ -6,15 +6,15 @@ public sealed class TextLines
     private readonly string _file, _text;
     private int _offset, _line = 1, _lineStart;
 
-    /// <summary>Counts lines and commas first, which refuses an oversized file much sooner than a parser could.</summary>
+    /// <summary>Counts lines and separators first, which refuses an oversized file much sooner than a parser could.</summary>
     /// <exception cref="InputException">There are more than <paramref name="items"/> allows.</exception>
     public TextLines(string file, string text, InputLimit items)
     {
         (_file, _text) = (file, text);
-        for (var (at, count) = (0, 0); text.AsSpan(at).IndexOfAny(',', '\n') is >= 0 and var next;)
+        for (var (at, count) = (0, 0); text.AsSpan(at).IndexOfAny(",\n[{-") is >= 0 and var next;)
         {
             at += next + 1;
-            if (text.AsSpan(at - 1) is not [',', '\n', ..] && ++count > items.Max)
+            if (text.AsSpan(at - 1) is ['\n', ..] or [',' or '[' or '{', not '\n', ..] or ['-', ' ', ..] && ++count > items.Max)
                 throw items.Exceeded(At(at - 1));
         }
     }

@@ -18,8 +18,8 @@ public sealed class YamlTree
     private readonly Parser _parser;
     private readonly YamlOptions _options;
 
-    // Null while the anchored value is still being read.
-    private Dictionary<string, FileNode?> _anchors = [];
+    // Null while the anchored value is still being read. As in Compose, anchors outlast their document.
+    private readonly Dictionary<string, FileNode?> _anchors = [];
     private int _values;
 
     private YamlTree(string file, string text, InputBudget budget, List<Problem> problems, YamlOptions options)
@@ -38,10 +38,8 @@ public sealed class YamlTree
         {
             while (tree.Next() is not StreamEnd)
             {
-                if (tree._parser.Current is not DocumentStart)
-                    continue;
-                tree._anchors = [];
-                documents.Add(tree.Node(tree.Next(), 0));
+                if (tree._parser.Current is DocumentStart)
+                    documents.Add(tree.Node(tree.Next(), 0));
             }
         }
         catch (YamlException e)

@@ -28,6 +28,10 @@ public sealed class ImportedNameTests : ReaderFixture
         NamesIn(Accepted("consul-hcl", """service { name = "db primary" } service { name = "db" tags = ["primary"] }""")));
 
     [Fact]
+    public void A_valid_name_stays_with_its_service() =>
+        Assert.Equal(["lan", "a-b-2", "a-b"], NamesIn(Accepted("consul-hcl", """service { name = "a.b" } service { name = "a-b" }""")));
+
+    [Fact]
     public void A_numbered_name_still_fits_a_DNS_label() =>
         Assert.All(NamesIn(Accepted("consul-hcl", Each(120, n => $"service {{ name = \"{new string('x', 70)}{n}\" }}"))),
             name => Assert.InRange(name.Length, 1, 63));

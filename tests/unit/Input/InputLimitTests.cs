@@ -24,7 +24,7 @@ public sealed class InputLimitTests : ReaderFixture
 
     [Theory]
     [MemberData(nameof(Formats))]
-    public void A_NUL_byte_does_not_end_a_file(string format) => AssertRefused(format, "\n\n\n\n\0", 5, "NUL byte");
+    public void A_NUL_byte_does_not_end_a_file(string format) => AssertRefused(format, "\n\n\n\n\0a", 5, "NUL byte");
 
     [Theory]
     [InlineData("cluster", "a: ", "[")]
@@ -69,14 +69,17 @@ public sealed class InputLimitTests : ReaderFixture
     {
         AssertRefused("configuration", "\n" + new string('#', 1 << 20), 2, "limit of 1 MiB");
         AssertRefused("compose", $"a: [{new string(',', 1_000_001)}]", 1, "1,000,000 lines or values");
+        AssertRefused("cluster", $"networks:\n  a: {{labels: [a={new string('b', 70_000)}]}}", 2, "65,536 bytes");
+        AssertRefused("cluster", $"x-a: &a a={new string('b', 60_000)}\nnetworks: {{{Each(300, n => $"n{n}: {{labels: *a }}, ")}}}", 2,
+            "16 MiB");
         AssertRefused("swarm", new string('\n', 2_000_001), 2_000_001, "2,000,000 lines or values");
         AssertRefused("keepalived", new string('}', 4_000_001), 1, "4,000,000 words");
         AssertRefused("keepalived", $"include {Each(30, _ => "{,}")}", 1, "200,000 file names");
         AssertRefused("keepalived", $"~SEQ(I, 30000) include {Write("empty", "")}", 1, "20,000 files");
         AssertRefused("env", "A=a\n" + Each(40, _ => "A=$A$A\n"), 25, "32,000,000 characters");
-        AssertRefused("cluster", "networks:\n" + Each(20_000, n => $"  n{n}:\n"), 16_386, "16,384 entries");
-        AssertRefused("cluster", "networks: {a: }\nvips:\n" + Each(16_384, n => $"  v{n}:\n"), 16_386, "16,384 objects");
-        AssertRefused("cluster", $"services:\n  a: {{ports: [{Each(20_000, n => $"{n}, ")}]}}", 2, "16,384 entries");
+        AssertRefused("cluster", "networks:\n" + Each(40_000, n => $"  n{n}:\n"), 32_770, "32,768 entries");
+        AssertRefused("cluster", "networks: {a: }\nvips:\n" + Each(32_768, n => $"  v{n}:\n"), 32_770, "32,768 objects");
+        AssertRefused("cluster", $"services:\n  a: {{ports: [{Each(40_000, n => $"{n}, ")}]}}", 2, "32,768 entries");
         AssertRefused("compose", $"services:\n  a: {{expose: [{Each(4097, n => $"{n}, ")}]}}", 2, "4,096 ports");
         AssertRefused("compose", $"services:\n  a: {{links: [{Each(1025, n => $"'a:b{n}', ")}]}}", 2, "1,024 aliases");
     }
@@ -111,6 +114,7 @@ public sealed class InputLimitTests : ReaderFixture
     {
         await Process.Start("mkfifo", PathOf("pipe")).WaitForExitAsync();
         AssertRefused("keepalived", "include pipe", 1, "not a regular file");
+        AssertRefused("compose", "include: [{path: part.yaml, env_file: pipe}]", 1, "not a regular file");
         AssertRefused("compose", "include: [pipe]", 1, "not a regular file");
 
         var (input, writing) = (new InputReader(), Task.Run(() => Write("pipe", "text")));
@@ -123,10 +127,11 @@ public sealed class InputLimitTests : ReaderFixture
     public void The_wrong_file_does_not_flood_the_terminal()
     {
         Assert.EndsWith("\n900 more errors are not shown\n", Read("cluster", Each(1000, n => $"key{n}: 1\n")).Messages);
+        Assert.Equal(100, Read("keepalived", Each(1000, _ => "a log line\n")).Messages.Count(c => c == '\n'));
         Assert.InRange(Read("cluster", $"? {new string('a', 1 << 20)}\n: 1").Messages.Length, 1, 2000);
     }
 
     [Fact]
     public void The_manual_lists_every_limit() => Assert.All(typeof(InputLimit).GetFields(),
-        field => Assert.Contains($"| {field.GetValue(null)}", File.ReadAllText(Path.Combine(Promises.FilePromises.Root, "docs/sizing.md"))));
+        one => Assert.Contains($"| {one.GetValue(null)}", File.ReadAllText(Path.Combine(Promises.FilePromises.Root, "docs/sizing.md"))));
 }

@@ -67,4 +67,21 @@ public sealed class SavedFileTests : ReaderFixture
         Assert.All(words.Split(' '), word => Assert.All([word.ToUpperInvariant(), word.ToLowerInvariant()],
             other => Assert.Equal(Accepted(format, text), Accepted(format, text.Replace(word, other)))));
     }
+
+    [Fact]
+    public void A_file_in_two_encodings_is_read_or_refused()
+    {
+        Assert.Equal("é… ü€", Contracts.SavedText.Read([.. "é"u8, 0x85, 0x20, 0xfc, .. "€"u8]));
+
+        File.WriteAllBytes(PathOf("mixed"), [.. Encoding.Unicode.GetBytes("\ufeffone\n"), .. "appended\n"u8]);
+        Assert.Contains("mixed:2:1: the file changes from UTF-16 to UTF-8", Read("keepalived", "include mixed").Messages);
+    }
+
+    [Theory]
+    [InlineData("configuration", "log:\n  # level: info\nnode.name: a\n\0\0", "[node.name, a]")]
+    [InlineData("compose", "x-a: &a {expose: [80]}\n---\nservices: {web: *a }", "ports: [80]")]
+    [InlineData("consul-hcl", """service { name = "a" port = 0x50 }""", "ports: [80]")]
+    [InlineData("consul-hcl", """service { name = "a" tags = ["${f("x")}"] }""", """${f(\"x\")}""")]
+    public void Unusual_but_valid_syntax_is_read(string format, string text, string expected) =>
+        Assert.Contains(expected, Accepted(format, text));
 }

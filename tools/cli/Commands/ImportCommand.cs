@@ -71,12 +71,15 @@ internal static class ImportCommand
             throw new CommandFailure(ExitCodes.BadInput, "nothing was written: the input files contain errors",
                 "fix the errors listed above and try again");
         List<Problem> notes = [.. into.Renamed, .. into.Notes];
-        foreach (var note in into.Input.CausesOf(notes, areErrors: into.Objects.Count == 0).Union(notes))
-            error.WriteLine(note);
         if (into.Objects.Count == 0)
+        {
+            ProblemList.Write(error, notes, into.Input);
             throw new CommandFailure(ExitCodes.BadInput,
                 "nothing was written: the input contains no network, service or floating VIP to import",
                 "read the notes above, and check that you gave the right files");
+        }
+        foreach (var note in into.Input.CausesOf(notes, areErrors: false).Union(notes))
+            error.WriteLine(note);
         beforePrinting?.Invoke();
         if (into.Merge)
             parsed.InvocationConfiguration.Output.WriteLine("merge: true");

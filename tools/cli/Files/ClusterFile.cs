@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Parsing;
@@ -180,12 +181,22 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
         if (Problems.Count > before)
             return;
         var wanted = section.Wanted(section.Create.Creates!.Value.Request(parsed));
+        CheckSize(wanted, entry.Place);
         if (_merges)
             Merged.Add(Objects.Count);
         else if (!_seen.TryAdd((section.Kind, wanted.Service?.Network, name), entry.Place))
             Problems.Add(new Problem(entry.Place, $"{section.Kind} '{name}' is already defined in " +
                 $"{_seen[(section.Kind, wanted.Service?.Network, name)]}", "remove or rename one of the two definitions"));
         Objects.Add(new DescribedObject(section, wanted, entry, settings));
+    }
+
+    /// <summary>The manager has the same limits, but cannot name a file or line.</summary>
+    private void CheckSize(WantedObject wanted, Place place)
+    {
+        var json = JsonSerializer.SerializeToUtf8Bytes(wanted, OverlayNetJson.Default.WantedObject);
+        _budget.Spend(InputLimit.RequestBytes, place, json.Length + 1);
+        for (var reader = new Utf8JsonReader(json); reader.Read();)
+            InputLimit.ValueBytes.Check(place, reader.ValueSpan.Length);
     }
 
     /// <summary>What would be typed on the command line.</summary>

@@ -15,7 +15,7 @@ internal static class InputFiles
         {
             foreach (var file in Files(name, endings))
             {
-                texts.Add((TextFile.NameOf(file), file == name ? input.Read(file) : input.Read(file, new Place(name))));
+                texts.Add((TextFile.NameOf(file), input.Read(file, file == name ? null : new Place(name))));
                 input.CountUse(file, new Place(file, 1, 1));
             }
         }

@@ -8,8 +8,12 @@ namespace OverlayNet.Tools.Import;
 internal sealed class ImportedNames(string kind, Imported into, bool keepUnderscores = false)
 {
     private const int MaxStem = 60, MaxLabel = 63;
-    private readonly Dictionary<string, string> _byOriginal = [], _originals = [];
+    private readonly Dictionary<string, string> _byOriginal = [];
+    private readonly HashSet<string> _taken = [];
     private readonly Dictionary<string, int> _lastNumbers = [];
+
+    /// <summary>Names that no other may be changed to.</summary>
+    public HashSet<string> Reserved { get; } = [];
 
     public bool Has(string original) => _byOriginal.ContainsKey(original);
 
@@ -25,14 +29,14 @@ internal sealed class ImportedNames(string kind, Imported into, bool keepUndersc
             DnsLabel.From($"{original} {suffix}", keepUnderscores, int.MaxValue).Split('-', StringSplitOptions.RemoveEmptyEntries));
         stem = DnsLabel.From(stem == "tasks" || stem.All(char.IsAsciiDigit) ? $"{kind}-{stem}" : stem, keepUnderscores, MaxStem);
         var label = stem;
-        while (!_originals.TryAdd(label, original))
+        while ((label != original && Reserved.Contains(label)) || !_taken.Add(label))
         {
             var number = $"-{_lastNumbers[stem] = _lastNumbers.GetValueOrDefault(stem, 1) + 1}";
             label = stem[..Math.Min(stem.Length, MaxLabel - number.Length)] + number;
         }
         if (place is not null && label != original)
         {
-            var reason = label != stem ? $"'{_originals[stem]}' took the name '{stem}' first"
+            var reason = label != stem ? $"'{stem}' is the name of another"
                 : suffix.Length > 0 ? "another one has the same name"
                 : $"a name must be a lower-case DNS label of at most {MaxStem} characters";
             into.Rename(place, $"'{original}'", label, reason);

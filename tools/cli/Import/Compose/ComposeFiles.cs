@@ -24,7 +24,7 @@ internal sealed class ComposeFiles(Imported notes, List<Problem> problems)
         var location = InputReader.LocationOf(file);
         if (_documents.TryGetValue(location, out var known))
             return known;
-        var text = referrer is null ? notes.Input.Read(file) : notes.Input.Read(file, referrer);
+        var text = notes.Input.Read(file, referrer);
         notes.Input.CountUse(file, referrer ?? new Place(file, 1, 1));
         var documents = OverrideFile.IsGenerated(file, text) ? [] : YamlTree.Read(file, text, notes.Input.Budget, problems);
         foreach (var other in documents.Where(document => document is not (MapNode or TextNode { IsNothing: true })))
@@ -75,14 +75,15 @@ internal sealed class ComposeFiles(Imported notes, List<Problem> problems)
         }
         MapNode? included = null;
         notes.Input.Include(first, include.Place,
-            () => included = Merge(documents, own, VariablesOf(Paths(settings?.List("env_file") ?? []), own, variables)));
+            () => included = Merge(documents, own, VariablesOf(Paths(settings?.List("env_file") ?? []), own, variables, include.Place)));
         return included;
     }
 
     private IReadOnlyDictionary<string, string> VariablesOf(List<string> files, string directory,
-        IReadOnlyDictionary<string, string> inherited)
+        IReadOnlyDictionary<string, string> inherited, Place referrer)
     {
         var key = ((object)inherited, string.Join('\0', files.DefaultIfEmpty(directory)));
-        return _variables.GetValueOrDefault(key) ?? (_variables[key] = DotEnv.Read(files, directory, inherited, notes.Input, problems));
+        return _variables.GetValueOrDefault(key)
+            ?? (_variables[key] = DotEnv.Read(files, directory, inherited, notes.Input, problems, referrer));
     }
 }

@@ -9,16 +9,17 @@ internal static partial class DotEnv
 {
     /// <param name="files">Later ones take precedence. None: the directory's <c>.env</c>, if it has one.</param>
     /// <param name="environment">It takes precedence over the files.</param>
+    /// <param name="referrer">The <c>include</c> entry that the files belong to, if any.</param>
     /// <returns>The variables of both.</returns>
     public static ImmutableDictionary<string, string> Read(IReadOnlyList<string> files, string directory,
-        IReadOnlyDictionary<string, string> environment, InputReader input, List<Problem> problems)
+        IReadOnlyDictionary<string, string> environment, InputReader input, List<Problem> problems, Place? referrer = null)
     {
         var all = environment.ToImmutableDictionary().ToBuilder();
         // Most of these variables are for the containers, so an unset one gets no note.
         var variables = new ComposeVariables(all, new Imported { Input = input }, problems);
         foreach (var file in files.Count > 0 ? files : new[] { Path.Combine(directory, ".env") }.Where(File.Exists))
         {
-            var text = input.Read(file);
+            var text = input.Read(file, referrer);
             var lines = new TextLines(file, text, InputLimit.Items);
             input.CountUse(file, new Place(file, 1, 1));
             for (var entry = Entry().Match(text); entry.Success; entry = entry.NextMatch())

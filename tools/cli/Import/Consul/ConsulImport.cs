@@ -73,6 +73,7 @@ internal sealed class ConsulImport(Imported into, string? network)
             AddSeparate(check, [.. beside.Any() ? beside : byId[(host, Text(check, "serviceid"))]]);
         }
         into.Merge = true;
+        _names.Reserved.UnionWith(_instances.Select(one => one.Name));
         if (_instances.Count > 0 && network is null)
             into.Add("networks", OwnNetwork,
                 [_instances.Exists(one => one.Address?.Contains(':') == true) ? new Setting("subnet6", "fd6c:616e::/64") : null]);

@@ -31,7 +31,10 @@ internal sealed class Statement(Place place, IReadOnlyList<string> words, List<S
     public string? Value => Words.Count > 1 ? Words[1] : null;
 
     /// <summary>Its words with all of keepalived's escapes, as commands need them; null: a quote is not closed.</summary>
-    public IReadOnlyList<string>? QuotedWords { get; init; } = words;
+    public IReadOnlyList<string>? QuotedWords => WholeLine is null ? Words : CommandSyntax.Split(WholeLine);
+
+    /// <summary>Null: it shares its line with braces.</summary>
+    private string? WholeLine { get; init; }
 
     /// <summary>A converter has imported or reported it.</summary>
     public bool IsRead { get; private set; }
@@ -99,9 +102,9 @@ internal sealed class Statement(Place place, IReadOnlyList<string> words, List<S
             var (all, words) = (KeepalivedText.Words(line.Text), new List<string>());
             void End()
             {
-                var quoted = words.Count == all.Count ? CommandSyntax.Split(line.Text) : [.. words];
+                var whole = words.Count == all.Count ? line.Text : null;
                 if (words.Count > 0 && open.Peek().Block is var siblings)
-                    siblings.Add(new Statement(line.Place, [.. words], []) { QuotedWords = quoted, Position = siblings.Count });
+                    siblings.Add(new Statement(line.Place, [.. words], []) { WholeLine = whole, Position = siblings.Count });
                 words.Clear();
             }
             foreach (var word in all)

@@ -1,3 +1,5 @@
+using OverlayNet.Tools.Files;
+
 namespace OverlayNet.Tools.Import.Keepalived;
 
 /// <summary>Reports every directive that no converter has read, with what to do instead.</summary>
@@ -5,7 +7,8 @@ internal static class Unsupported
 {
     public static void Report(Statement block, Imported into)
     {
-        foreach (var statement in block.Block)
+        // A file with nothing to import is probably the wrong one.
+        foreach (var statement in block.Block.TakeWhile(_ => into.Objects.Count > 0 || into.Notes.Count < ProblemList.MaxShown))
         {
             if (statement.IsRead)
                 Report(statement, into);
