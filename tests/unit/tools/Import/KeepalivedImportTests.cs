@@ -163,6 +163,22 @@ public sealed class KeepalivedImportTests
             "l341", "l342", "block 5 {", "inner", "}", "x#y"], lines);
     }
 
+    [Theory]
+    [InlineData("~LST (N, 10, 20, 30) a${N}", "a10 a20 a30")]
+    [InlineData("~LST({A,B},{1,2},{3}) a${A}${B}", "a12 a3")]
+    [InlineData("~SEQ(N,010,011) a${N}", "a8 a9")]
+    public void Unusual_sequences_are_read_as_keepalived_reads_them(string text, string expected) =>
+        Assert.Equal(expected.Split(' '), Lines(text));
+
+    [Fact]
+    public void An_instance_that_joins_one_with_another_name_is_reported()
+    {
+        const string block = " {\ninterface eth0\nvirtual_router_id 1\nvirtual_ipaddress { 10.0.0.1 }\n}";
+        var import = Import(("one", "vrrp_instance web" + block), ("two", "vrrp_instance front" + block));
+
+        Assert.StartsWith("'front' is named 'web'", Assert.Single(import.Renamed).Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Includes_are_found_beside_the_file_that_has_them()
     {

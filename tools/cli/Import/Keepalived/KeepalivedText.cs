@@ -147,17 +147,17 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
             notes.Note(place, "this ~SEQ or ~LST sequence is not closed", "close it with ')'");
             return;
         }
-        var (kind, rest) = (line[..open], line[(close + 1)..].TrimStart());
+        var (kind, rest) = (line[..open].TrimEnd(), line[(close + 1)..].TrimStart());
         var items = Items().Matches(Substitute(place, line[(open + 1)..close], depth)).Select(match => match.Value.Trim()).ToList();
         var names = Split(items.FirstOrDefault() ?? "");
         var (count, values) = kind == "~LST"
             ? (Math.Max(0, items.Count - 1), items.Skip(1).Select(Split))
             : Sequence(place, items.Skip(1).Select(item => Number(Substitute(place, item, depth))).ToList(), kind.EndsWith('x'));
-        _budget.Repeat(place, count + items.Count, (long)count * rest.Length);
+        _budget.Repeat(place, ((long)count * names.Length) + items.Count, (long)count * rest.Length);
         foreach (var value in values)
         {
-            for (var at = 0; at < Math.Min(names.Length, value.Length); at++)
-                _parameters[names[at]] = value[at];
+            for (var at = 0; at < names.Length; at++)
+                _parameters[names[at]] = at < value.Length ? value[at] : "";
             Take(place, rest, depth + 1);
         }
         static string[] Split(string item) => item.Trim('{', '}').Split(',', StringSplitOptions.TrimEntries);
@@ -183,6 +183,8 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
     private static long? Number(string text)
     {
         var (bare, sign) = text.StartsWith('-') ? (text[1..], -1) : (text, 1);
+        if (bare is ['0', _, ..] and { Length: <= 21 } && bare.All(digit => digit is >= '0' and <= '7'))
+            return sign * Convert.ToInt64(bare, 8);
         return bare.StartsWith("0x", StringComparison.OrdinalIgnoreCase)
             ? long.TryParse(bare.AsSpan(2), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var hex) ? sign * hex : null
             : long.TryParse(bare, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? sign * number : null;
