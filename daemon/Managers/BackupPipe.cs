@@ -1,3 +1,5 @@
+using OverlayNet.Kernel.Loops;
+
 namespace OverlayNet.Daemon.Managers;
 
 /// <summary>Takes a backup from a named pipe. It is buffered in memory: it is read twice, and a decrypted one must stay off disk.</summary>
@@ -20,18 +22,16 @@ internal static class BackupPipe
             content.Write(chunk, 0, length);
         }
         content.Position = 0;
-        return content;
+        return content.Length > 0 ? content
+            : throw new InvalidDataException($"{path} is a pipe that no program writes to; start the writer first");
     }
 
     private static FileStream Open(string path)
     {
         FileStream OpenFor(FileAccess access) => new(path, FileMode.Open, access, FileShare.ReadWrite);
-        var opening = Task.Factory.StartNew(() => OpenFor(FileAccess.Read), TaskCreationOptions.LongRunning);
-        if (Task.WaitAny([opening], WriterTimeout) == 0)
-            return opening.GetAwaiter().GetResult();
-        // Only a writer ends the wait in open(2).
-        using (OpenFor(FileAccess.ReadWrite))
-            opening.GetAwaiter().GetResult().Dispose();
-        throw new InvalidDataException($"{path} is a pipe that no program writes to; start the writer first");
+        // Only a writer ends the wait in open(2), so the timer acts as one that writes nothing.
+        using var timeout =
+            Supervisor.Timer("backup pipe", () => OpenFor(FileAccess.ReadWrite).Dispose(), WriterTimeout, TimeProvider.System);
+        return OpenFor(FileAccess.Read);
     }
 }
