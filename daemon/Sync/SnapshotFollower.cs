@@ -324,8 +324,10 @@ public sealed partial class SnapshotFollower(
     private async Task SaveChangesAsync(CancellationToken cancellation)
     {
         var isFailing = false;
-        while (!cancellation.IsCancellationRequested)
+        for (var isLast = false; !isLast;)
         {
+            // One more round when the daemon stops, or its next start would bring back what has just been removed.
+            isLast = cancellation.IsCancellationRequested;
             var changed = Changed;
             if (Synced && Volatile.Read(ref _registry) is var snapshot && !ReferenceEquals(snapshot, _saved))
             {

@@ -53,6 +53,21 @@ public sealed class SnapshotFollowerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_last_change_is_on_disk_when_it_has_stopped()
+    {
+        var stream = await Begin();
+        await stream.Send(Put(8, Endpoint("e1", NodeA, 11)));
+        await Eventually.True(() => _file.Load()?.Revision == 8);
+        await stream.Send(Put(9, Endpoint("e2", NodeA, 12)));
+        await Reach(9);
+
+        await _stop.CancelAsync();
+        await _running;
+
+        Assert.Equal(9, _file.Load()?.Revision);
+    }
+
+    [Fact]
     public async Task A_line_that_is_no_message_costs_the_stream_and_nothing_else()
     {
         var stream = await Begin();
