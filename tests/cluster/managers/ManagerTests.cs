@@ -188,7 +188,7 @@ public sealed class ManagerTests(ITestOutputHelper output)
         File.AppendAllText(file, "x");
         var damaged = node.TryCli("restore", "--force", file);
         Assert.Equal(2, damaged.Code);
-        Assert.Contains("truncated, damaged", damaged.Error, StringComparison.Ordinal);
+        Assert.Contains("there is text after the end of the backup", damaged.Error, StringComparison.Ordinal);
         Assert.Contains("is a directory", node.TryCli("restore", "--force", node.State).Error, StringComparison.Ordinal);
         Assert.Contains("the path of a file", node.TryCli("backup", "--output", node.State).Error, StringComparison.Ordinal);
     }
