@@ -38,7 +38,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private TrustState? _trust;
     private long _servedAt;
     private int _missedStatuses;
-    private bool _hasTimeline;
+    private long? _timelineLoadedAt;
     private Registry.Store.Etcd.Wire.StatusResponse? _status;
 
     public ManagerPart(DaemonOptions options, IdentityHolder identity, NodeAgent agent, ManagerDirectory directory, EventLog events,
@@ -373,10 +373,12 @@ internal sealed partial class ManagerPart : IAsyncDisposable
 
     private async Task BeginTimelineAsync(ClusterRegistry registry)
     {
-        if (_hasTimeline || registry.IsStale)
+        // An external etcd is read again after each interruption. Until the next write, agents then have no digest to show a rollback.
+        var loadedAt = Store.IsExternal ? registry.Replica.LoadedAt : 0;
+        if (_timelineLoadedAt == loadedAt || registry.IsStale)
             return;
         await registry.History.BeginTimelineAsync(_stop.Token);
-        _hasTimeline = true;
+        _timelineLoadedAt = loadedAt;
     }
 
     /// <summary>The managers before this one, by id, have restarted their members already.</summary>

@@ -59,8 +59,7 @@ internal sealed class RegistryHistory(RegistryCore core)
     /// Whether a revision was another program's write. A restored external etcd can pass a copy's revision that way, and compaction
     /// removes the digests that would show it.
     /// </summary>
-    private bool IsForeign(long revision) =>
-        core.Options.IsStoreShared && revision > core.Replica.Loaded.LastWrite && revision <= core.Replica.Loaded.Revision;
+    private bool IsForeign(long revision) => revision > core.Replica.Foreign.After && revision <= core.Replica.Foreign.Through;
 
     private bool Lacks(RegistryPosition copy) =>
         (core.Replica.Leases is var seen && copy.IsAfter(new RegistryPosition(seen.Incarnation, seen.Revision))) || Contradicts(copy);

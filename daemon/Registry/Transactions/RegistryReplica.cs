@@ -40,11 +40,14 @@ internal sealed partial class RegistryReplica
 
     public RegistryState State { get; }
 
+    /// <summary>The revision at which the store was last read.</summary>
+    public long LoadedAt { get; private set; }
+
     /// <summary>
-    /// When the store was last read: its revision, and the newest one that had written a key of the registry. Read it with the
+    /// In a shared store, the last revisions before the <see cref="Feed"/> began that only other programs wrote. Read it with the
     /// <see cref="Gate"/>.
     /// </summary>
-    public (long LastWrite, long Revision) Loaded { get; private set; }
+    public (long After, long Through) Foreign { get; private set; }
 
     public Snapshot Current => Volatile.Read(ref _current);
 
@@ -165,13 +168,17 @@ internal sealed partial class RegistryReplica
         var isSame = Current.Incarnation == 0 || Current.Incarnation == identity.Incarnation;
         var (since, recent) = stale || all.Revision == 0 || !isSame
             ? (all.Revision, [])
-            : await RecentAsync(Timelines.Of(identity, all), all.Revision, cancel);
+            : await RecentAsync(Timelines.Of(identity, all), Math.Max(0, all.Revision - Recent), all.Revision, cancel);
+        // Not from the current keys: a manager may have written since the rollback.
+        var lastWrite = !_options.IsStoreShared || since == 0 ? since
+            : (since == all.Revision ? all : await Store.RangeAsync("", atRevision: since, cancel: cancel))
+                .Items.Select(item => item.ModRevision).DefaultIfEmpty().Max();
         lock (Gate)
         {
             if (identity.Incarnation <= Current.Incarnation)
                 Feed.Disconnect();
             State.Load(identity, all);
-            Loaded = (all.Items.Select(item => item.ModRevision).DefaultIfEmpty().Max(), all.Revision);
+            (LoadedAt, Foreign) = (all.Revision, (lastWrite, since));
             Feed.Start(State.Snapshot, since, recent);
             Publish();
         }
@@ -187,9 +194,9 @@ internal sealed partial class RegistryReplica
 
     /// <summary>What led to a revision: agents that were nearly as far need no snapshot after this manager's start.</summary>
     /// <returns>After which revision, and the messages from there on; nothing when the store does not say in time.</returns>
-    private async Task<(long Since, List<WatchMessage> Messages)> RecentAsync(Timelines timelines, long revision, CancellationToken cancel)
+    private async Task<(long Since, List<WatchMessage> Messages)> RecentAsync(
+        Timelines timelines, long since, long revision, CancellationToken cancel)
     {
-        var since = Math.Max(0, revision - Recent);
         var (messages, bytes) = (new List<WatchMessage>(), 0L);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         limit.CancelAfter(RecentTimeout);
@@ -206,6 +213,10 @@ internal sealed partial class RegistryReplica
                 if (bytes > MaxRecentBytes)
                     break;
             }
+        }
+        catch (CompactedException e) when (e.Minimum > since + 1 && e.Minimum <= revision)
+        {
+            return await RecentAsync(timelines, e.Minimum - 1, revision, cancel);
         }
         catch (Exception e) when (e is RegistryStoreException or JsonException or FormatException
             || (e is OperationCanceledException && !cancel.IsCancellationRequested))

@@ -33,6 +33,30 @@ public sealed class HistoryTests
 
     [Theory]
     [InlineData(0)]
+    [InlineData(2)]
+    public async Task Writes_after_the_compaction_of_a_shared_store_hide_no_rollback(int changes)
+    {
+        await using var before = await RegistryFixture.StartAsync();
+        await using var after = await RegistryFixture.StartAsync();
+        await before.NetworkAsync("lost");
+        List<RegistryPosition> kept = [after.Registry.Current.Position];
+        // Like another program's writes, these leave no key of the registry.
+        await after.Store.CommitAsync(new Transaction { Puts = [new Put("other", "x"u8.ToArray())] });
+        await after.Store.CompactAsync((await after.Store.CommitAsync(new Transaction { Deletes = ["other"] })).Revision);
+        for (var i = 0; i < changes; i++)
+        {
+            await after.NetworkAsync($"new{i}");
+            kept.Add(after.Registry.Current.Position);
+        }
+
+        await using var reloaded = await ClusterRegistry.StartAsync(after.Store, new() { IsStoreShared = true, Time = after.Time });
+
+        Assert.True(await reloaded.History.HasLostAsync(before.Registry.Current.Position, default));
+        Assert.DoesNotContain(kept, reloaded.History.Contradicts);
+    }
+
+    [Theory]
+    [InlineData(0)]
     [InlineData(20)]
     public async Task The_move_to_etcd_hides_no_rollback(int changes)
     {
