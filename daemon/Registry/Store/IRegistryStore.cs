@@ -10,6 +10,9 @@ public interface IRegistryStore : IAsyncDisposable
 {
     StoreIdentity Identity { get; }
 
+    /// <summary>How many keys a transaction may guard, and how many it may change.</summary>
+    int MaxKeys => int.MaxValue;
+
     /// <summary>Keys that begin with <paramref name="prefix"/>, in order, at one revision.</summary>
     /// <param name="after">Only keys after this one (the last of the page before); null: from the beginning.</param>
     /// <param name="limit">At most so many; 0: all.</param>

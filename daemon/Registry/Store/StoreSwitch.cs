@@ -16,6 +16,8 @@ public sealed class StoreSwitch(IRegistryStore first) : IRegistryStore
 
     public StoreIdentity Identity => Current.Identity;
 
+    public int MaxKeys => Current.MaxKeys;
+
     /// <summary>Cancelled by the next <see cref="Replace"/>.</summary>
     public CancellationToken Replaced => Volatile.Read(ref _replaced).Token;
 

@@ -146,6 +146,10 @@ public sealed class RegistryCore
                 var transaction = draft.ToTransaction();
                 if (ObjectSize.Problem(transaction.Puts) is { } problem)
                     throw TooLarge(problem);
+                if (Math.Max(transaction.Guards.Count, transaction.Puts.Count + transaction.Deletes.Count) > Replica.Store.MaxKeys)
+                    throw Refuse.Invalid("over-limit", "request", null,
+                        $"the change is over etcd's limit of {Names.Text(Replica.Store.MaxKeys)} keys in one transaction",
+                        "add or remove at most 1,000 aliases and single published ports at a time, or publish ranges");
                 if (Replica.IsCopy)
                     return new Written<T>(value, Replica.Simulate(transaction));
                 var result = await CommitAsync(transaction);

@@ -30,6 +30,11 @@ public sealed class ExternalStoreTests
         Assert.False(File.Exists($"{nodes[0].State}/etcd.pid"));
         nodes[0].Cli("network", "create", "--subnet", "10.10.0.0/24", "app");
         nodes[1].Cli("service", "create", "--network", "app", "--port", "80", "web");
+        File.WriteAllText($"{cluster.Directory}/wide.yaml",
+            $"services:\n  wide: {{network: app, ports: [{string.Join(", ", Enumerable.Range(2000, 1100).Select(n => $"'{n}:{n}'"))}]}}");
+        var wide = nodes[0].TryCli("apply", "--dry-run", "-f", $"{cluster.Directory}/wide.yaml");
+        Assert.Equal(2, wide.Code);
+        Assert.Matches("wide.yaml:2:.*limit of 1023 keys", wide.Error);
         cluster.AddBackend("web2", nodes[1], "app", "web");
         var client = cluster.Attach("client1", nodes[0], "app");
         Assert.Equal(20, client.Ask("http://web/", 20).Count);
@@ -135,6 +140,13 @@ public sealed class ExternalStoreTests
         cluster.AddBackend("web1", worker, "app", "web");
         using var traffic = Recovery.Traffic(cluster.Attach("client", manager, "app"), "web");
         Recovery.Converge(manager, cluster.Nodes);
+        if (stopsManager)
+        {
+            // An interruption without a later change.
+            var revision = (long)manager.CliJson("status")["registryRevision"]!;
+            Restart(() => { });
+            Wait.Until("a timeline begins", () => (long)manager.CliJson("status")["registryRevision"]! > revision);
+        }
         var passed = (long)manager.CliJson("status")["registryRevision"]! + 5;
         if (stopsManager)
             manager.Stop();
@@ -145,6 +157,9 @@ public sealed class ExternalStoreTests
             continue;
         if (compacts)
             Etcdctl(cluster, pki, "compact", $"{passed}").Succeeded();
+        // A manager's write may reach the restored etcd before the manager has read it again.
+        if (!stopsManager)
+            Etcdctl(cluster, pki, "put", "/overlaynet/k/trace", "").Succeeded();
         reconnect();
         if (stopsManager)
             manager.Start();

@@ -55,6 +55,9 @@ public sealed partial class EtcdStore : IRegistryStore
 
     public StoreIdentity Identity { get; }
 
+    // One guard is for the identity, and one write for a trace.
+    public int MaxKeys => MaxOperations - 1;
+
     /// <summary>etcd's own cluster, for its members' supervision.</summary>
     internal EtcdClient Client => _client;
 
