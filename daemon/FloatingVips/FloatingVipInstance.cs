@@ -69,8 +69,7 @@ internal sealed class FloatingVipInstance : IDisposable
         _priority = plain?._priority ?? (0, "the tracked interfaces, processes and checks have no result yet");
         _tracker = plain?._tracker ?? new VipTracker(plan.Vips, _time, isHolder: resumes);
         _resumes = resumes;
-        _interfaces = [.. plan.Gate.Interfaces.Select(
-            name => host.Link(name)?.Index ?? throw new KernelException($"interface {name}", 19, "there is no such interface"))];
+        _interfaces = [.. plan.Gate.Interfaces.Select(name => host.Require(name).Index)];
         _macvlans = [.. plan.Gate.Macvlans.Select(name => host.Link(name)?.Index)];
         ImmutableArray<VrrpMember> members = [.. plan.Members.Select(member => member with { InitialPriority = _priority.Priority })];
         var store = services.Leases.For(plan.Set, Sources, Addresses);

@@ -243,7 +243,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         Supervisor.Guard(Name, "", () => ApplyFilter(host));
         if (isNew)
         {
-            SeeEpochs(snapshot);
+            _journal.Batch(() => SeeEpochs(snapshot));
             End(_plans, socket);
             _planned = snapshot;
         }
@@ -349,15 +349,14 @@ internal sealed partial class FloatingVipRunner : IDisposable
             if (plan?.Gate.Interfaces.SequenceEqual(instance.Plan.Gate.Interfaces) == false)
                 _journal.Entries.Where(entry => entry.Set == set).ToList().ForEach(_footprint.Clean);
         }
-        foreach (var set in _refused.Keys.Concat(_states.Keys).Where(set => plans.All(plan => plan.Set != set)).ToList())
+        foreach (var set in _refused.Keys.Concat(_states.Keys).Where(set => !bySet.ContainsKey(set)).ToList())
         {
             _refused.TryRemove(set, out _);
             if (_states.TryRemove(set, out var states))
                 states.StopIfRefused();
         }
-        foreach (var entry in _journal.Entries.Where(
-            entry => !_instances.ContainsKey(entry.Set) && !bySet.ContainsKey(entry.Set)).ToList())
-            _footprint.Clean(entry);
+        var unwanted = _journal.Entries.Where(entry => !_instances.ContainsKey(entry.Set) && !bySet.ContainsKey(entry.Set)).ToList();
+        _journal.Batch(() => unwanted.ForEach(_footprint.Clean));
     }
 
     private void Keep(FloatingVipPlan plan, Snapshot snapshot, HostView host, NetlinkSocket socket)
@@ -396,6 +395,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
             if ((!plan.Fenced || plan.Macvlans.Count > 0) && VipFootprint.ForeignMacvlan(plan, host) is { } link)
                 throw new AddressConflictException($"vrid: interface {link} has this virtual router's MAC address; " +
                     "choose another VRID. If it belongs to keepalived, this node takes part once keepalived has stopped");
+            foreach (var name in plan.Gate.Interfaces)
+                host.Require(name);
             _footprint.Record(plan, socket);
             _footprint.MakeMacvlans(plan, socket);
             if (plan.Macvlans.Count > 0)

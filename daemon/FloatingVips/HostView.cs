@@ -10,6 +10,9 @@ namespace OverlayNet.Daemon.FloatingVips;
 internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<LinkAddress>> addresses, Lazy<IReadOnlySet<IPNetwork>> routes)
 {
     private const uint MainTable = 254;
+    private const int NoDevice = 19;
+
+    private readonly ILookup<string, Link> _byName = links.ToLookup(link => link.Name);
 
     private readonly Lazy<ILookup<string, int>> _pidsByName =
         new(() => RunningProcess.All("comm").ToLookup(process => process.Content.TrimEnd('\n'), process => process.Pid));
@@ -28,7 +31,11 @@ internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<Lin
 
     public IReadOnlyList<LinkAddress> Addresses => addresses.Value;
 
-    public Link? Link(string name) => links.FirstOrDefault(link => link.Name == name);
+    public Link? Link(string name) => _byName[name].FirstOrDefault();
+
+    /// <exception cref="KernelException">There is none.</exception>
+    public Link Require(string name) =>
+        Link(name) ?? throw new KernelException($"interface {name}", NoDevice, "there is no such interface");
 
     /// <summary>Up, and the other end of the cable is there.</summary>
     public bool InterfaceUp(string name) => Link(name) is { IsUp: true } link && (link.Flags & LinkFlags.LowerUp) != 0;

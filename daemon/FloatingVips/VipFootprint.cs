@@ -24,7 +24,7 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
     {
         RefuseOwnAddresses(plan, socket);
         lock (journal)
-            journal.Write(Entry(plan, journal.Entries.FirstOrDefault(entry => entry.Set == plan.Set)));
+            journal.Write(Entry(plan, journal.Find(plan.Set)));
     }
 
     /// <summary>
@@ -48,7 +48,7 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
     {
         lock (journal)
         {
-            var (now, wanted) = (journal.Entries.FirstOrDefault(entry => entry.Set == plan.Set), Entry(plan, null).Addresses);
+            var (now, wanted) = (journal.Find(plan.Set), Entry(plan, null).Addresses);
             if (now is not null && now.Addresses.Sum(link => link.Value.Count) != wanted.Sum(link => link.Value.Count)
                 && now.Addresses.All(
                     link => link.Value.Except(wanted.GetValueOrDefault(link.Key, []))
@@ -81,7 +81,7 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
     {
         lock (journal)
         {
-            if (journal.Entries.FirstOrDefault(entry => entry.Set == set) is { } entry)
+            if (journal.Find(set) is { } entry)
                 journal.Write(entry with { Addresses = new Dictionary<string, IReadOnlyList<string>>() });
         }
     }

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.Json.Serialization;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
@@ -64,6 +65,7 @@ public sealed class VipJournal
     private readonly Dictionary<string, JournalEntry> _entries;
     private readonly Dictionary<string, LeaseVersion> _seen;
     private string? _failure;
+    private bool _isBatch, _isUnsaved;
 
     public VipJournal(string stateDirectory, TimeProvider? time = null)
     {
@@ -120,8 +122,29 @@ public sealed class VipJournal
         return true;
     }
 
+    public JournalEntry? Find(string set) => _entries.GetValueOrDefault(set);
+
+    /// <summary>Saves once, after changes that nothing acts on before the last of them.</summary>
+    public void Batch(Action changes)
+    {
+        (_isBatch, _isUnsaved) = (true, false);
+        try
+        {
+            changes();
+        }
+        finally
+        {
+            _isBatch = false;
+            if (_isUnsaved)
+                Save();
+        }
+    }
+
     public void Write(JournalEntry entry)
     {
+        // A set that cannot start is tried again every few seconds.
+        if (Find(entry.Set) is { } before && TextOf(before) == TextOf(entry))
+            return;
         _entries[entry.Set] = entry;
         Save();
     }
@@ -146,8 +169,13 @@ public sealed class VipJournal
         }
     }
 
+    private static string TextOf(JournalEntry entry) => JsonSerializer.Serialize(entry, JournalJson.Default.JournalEntry);
+
     private void Save()
     {
+        _isUnsaved = _isBatch;
+        if (_isBatch)
+            return;
         try
         {
             StateFile.Replace(_path, new JournalContent

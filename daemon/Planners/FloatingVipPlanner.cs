@@ -82,7 +82,7 @@ public static class FloatingVipPlanner
         IReadOnlyList<FloatingVipPlan> plans, IReadOnlyList<VrrpSource> running, IReadOnlyList<VrrpSource> reported)
     {
         var idle = plans.SelectMany(plan => plan.Members).Select(member => (member.Interface, member.Config.Family))
-            .Except(running.Select(source => (source.Interface, source.Address.AddressFamily)));
+            .Except(running.Select(source => (source.Interface, source.Address.AddressFamily))).ToHashSet();
         return
         [
             .. running.Union(reported.Where(source => idle.Contains((source.Interface, source.Address.AddressFamily))))
