@@ -15,6 +15,8 @@ public static class UplinkPorts
         var (tcp, udp) = (new BitArray(ushort.MaxValue + 1), new BitArray(ushort.MaxValue + 1));
         var order = Enumerable.Range(0, ports.Count).OrderByDescending(index => ports[index].Count).ToList();
         var numbers = new ushort[ports.Count];
+        // Where the last search for a block of each size ended. There is none above.
+        var searched = new Dictionary<(bool IsTcp, int Count), int>();
         foreach (var index in order)
             numbers[index] = Take(ports[index], ports[index].Published) ?? 0;
         foreach (var index in order.FindAll(index => numbers[index] == 0))
@@ -33,14 +35,15 @@ public static class UplinkPorts
 
         int HighestFree(VipPort port)
         {
-            var (taken, free) = (port.Protocol == VipPort.Tcp ? tcp : udp, 0);
-            for (int number = ushort.MaxValue; number > 0; number--)
+            var size = (IsTcp: port.Protocol == VipPort.Tcp, port.Count);
+            var (taken, free) = (size.IsTcp ? tcp : udp, 0);
+            for (var number = searched.GetValueOrDefault(size, ushort.MaxValue); number > 0; number--)
             {
                 free = taken[number] ? 0 : free + 1;
                 if (free == port.Count)
-                    return number;
+                    return searched[size] = number;
             }
-            return 0;
+            return searched[size] = 0;
         }
     }
 }

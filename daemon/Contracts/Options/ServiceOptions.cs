@@ -6,7 +6,7 @@ namespace OverlayNet.Contracts;
 public static class ServiceOptions
 {
     /// <summary>Of --allow-from.</summary>
-    public const int MaxAllowedSubnets = 1024;
+    public const int MaxAllowedSubnets = 1024, MaxBackends = 256, MaxAliases = 1024, MaxPorts = 4096;
 
     /// <summary>Of --lost-after and --stop-on-client-after. With less, a missed heartbeat or an election would trigger them.</summary>
     public static DurationRange DisconnectTime { get; } = new("10s", "366d") { WholeSeconds = true, AllowsZero = true };

@@ -38,7 +38,14 @@ internal static class ClusterFileApplier
             return new ApplyReport { Revision = revision, Problems = unmerged };
         var steps = new ObjectSteps(request, trial.Current, by, checkPorts);
         var (described, removals) = (steps.Make(), steps.Remove());
-        var (plan, unchanged, problems) = await TryAsync(trial, [.. described, .. request.Prune ? removals : []], reviewed, by, cancel);
+        var ((plan, unchanged, problems), noRoom) = await UplinkRoom.CheckBatchAsync(
+            () => TryAsync(trial, [.. described, .. request.Prune ? removals : []], reviewed, by, cancel), () => trial.Current);
+        if (noRoom is not null)
+            problems.Add(new ApplyProblem
+            {
+                Object = described.FirstOrDefault(step => step.Find(trial.Current)?.Key == noRoom.Holder)?.Object,
+                Error = noRoom.Error,
+            });
         if (request.Prune && plan.Count > 0 && problems.Count == 0 && reviewed?.ConflictOfSet(request.Set!) is { } conflict)
             problems.Add(new ApplyProblem { Error = conflict });
         var report = new ApplyReport
@@ -53,7 +60,10 @@ internal static class ClusterFileApplier
                 : [],
             Problems = problems,
         };
-        return problems.Count > 0 || request.DryRun ? report : await MakeAsync(registry, plan, report, cancel);
+        if (problems.Count > 0 || request.DryRun)
+            return report;
+        (report, noRoom) = await UplinkRoom.CheckBatchAsync(() => MakeAsync(registry, plan, report, cancel), () => registry.Current);
+        return report with { Stopped = report.Stopped ?? noRoom?.Error };
     }
 
     /// <summary>

@@ -1,5 +1,4 @@
 using OverlayNet.Contracts;
-using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -20,6 +19,7 @@ internal sealed class MergedObjects
     private readonly Dictionary<(string Network, string Name, string Tags), Pool> _byTags = [];
     private readonly Dictionary<(string Network, string NameOrAlias), Pool> _byName = [];
     private readonly HashSet<string?> _networks;
+    private RegistryState? _allocation;
 
     private MergedObjects(Snapshot snapshot, ApplyRequest request, HashSet<int> merged)
     {
@@ -113,9 +113,16 @@ internal sealed class MergedObjects
         {
             // Later imports may have IPv4 backends.
             if (existing is null && network is { Subnet6: not null, Subnet: null })
-                network = network with { Subnet = SubnetAllocation.NextSubnet(RegistryState.Of(_snapshot)).ToString() };
+                network = network with { Subnet = TakeSubnet() };
             _objects[position] = new WantedObject { Network = existing is null ? network : WantedObjects.Of(existing) };
         }
+    }
+
+    private string TakeSubnet()
+    {
+        var subnet = SubnetAllocation.NextSubnet(_allocation ??= RegistryState.Of(_snapshot));
+        _allocation.UnavailableSubnets++;
+        return subnet.ToString();
     }
 
     private ServiceCreateRequest WithFreeName(Pool pool)
@@ -150,7 +157,7 @@ internal sealed class MergedObjects
             if (old.FindIndex(one => one.Place == member.Place) is >= 0 and var same)
                 old[same] = member;
             else
-                old.Add(old.Count < BackendSpecs.MaxCount ? member : throw BackendSpecs.TooMany(member.Place));
+                old.Add(old.Count < ServiceOptions.MaxBackends ? member : throw BackendSpecs.TooMany(member.Place));
         }
         var labels = (wanted.Labels ?? []).UnionBy((before.Labels ?? []).Where(label => label.Key != ConsulLabels.Tags), one => one.Key);
         return before with { Health = health, Ports = before.Ports ?? wanted.Ports, Labels = new(labels) };

@@ -106,7 +106,7 @@ internal static class VipMembers
     // Floating VIPs with the same --interface are compared when the VRID is claimed.
     private static void CheckVrid(Snapshot snapshot, FloatingVip vip)
     {
-        foreach (var other in snapshot.VipsWithVrid(vip.Vrid).Where(other => ShareVrid(vip, other) && other.Interface != vip.Interface))
+        foreach (var other in snapshot.VipsWithVridOf(vip).Where(other => ShareVrid(vip, other) && other.Interface != vip.Interface))
         {
             if (FloatingVipRules.Members(snapshot, vip).Intersect(FloatingVipRules.Members(snapshot, other))
                 .FirstOrDefault(node => vip.InterfaceOn(node) == other.InterfaceOn(node)) is { } node)

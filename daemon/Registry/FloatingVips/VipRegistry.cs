@@ -121,7 +121,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
     // An IPv4 and an IPv6 floating VIP share the key, so it is guarded like a sync group's.
     private static void ClaimVrid(Draft draft, FloatingVip vip)
     {
-        if (draft.Snapshot.VipsWithVrid(vip.Vrid).FirstOrDefault(one => one.Interface == vip.Interface && VipMembers.ShareVrid(vip, one))
+        if (draft.Snapshot.VipsWithVridOf(vip).FirstOrDefault(one => one.Interface == vip.Interface && VipMembers.ShareVrid(vip, one))
             is { } rival)
             throw Refuse.Conflict("vrid-taken", "vrid", Names.Text(vip.Vrid),
                 $"floating VIP '{rival.Name}' already uses this VRID on {vip.Interface}", "choose another --vrid");
@@ -201,7 +201,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         VipAddressClaims.Release(draft, vip, VipAddressClaims.AddressesOf(vip), mayBeHeld: lease.Value?.Holder is not null);
         draft.Release(Keys.VipName(vip.Name));
         draft.GuardUnchanged(Keys.VipVrid(vip.Interface, vip.Vrid));
-        if (!draft.Snapshot.VipsWithVrid(vip.Vrid).Any(other => other.Id != id && other.Interface == vip.Interface))
+        if (!draft.Snapshot.VipsWithVridOf(vip).Any(other => other.Id != id && other.Interface == vip.Interface))
             draft.Release(Keys.VipVrid(vip.Interface, vip.Vrid));
         draft.Delete(Kinds.Vip.Key(id));
         if (vip.SyncGroup is { } group)

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
-using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -10,8 +9,7 @@ internal static class BackendSpecs
 {
     private const string Field = "backends",
         Remedy = "write HOST[:PORT][,weight=N], such as 192.0.2.31:5432, [2001:db8::31]:5432 or db.example.com:5432,weight=5";
-    public const int MaxCount = 256;
-    private const int MostName = 253;
+    private const int MaxCount = ServiceOptions.MaxBackends, MaxNameLength = 253;
 
     /// <exception cref="RegistryException">One is malformed, or named twice.</exception>
     public static IReadOnlyList<ExternalBackend> Parse(IReadOnlyList<string>? specs)
@@ -44,7 +42,7 @@ internal static class BackendSpecs
     {
         var name = host.TrimEnd('.').ToLowerInvariant();
         var labels = name.Split('.');
-        if (name.Length is 0 or > MostName
+        if (name.Length is 0 or > MaxNameLength
             || labels.Any(label => label.Length is 0 or > Names.MaxLabel || label[0] == '-' || label[^1] == '-'
                 || label.AsSpan().ContainsAnyExcept("abcdefghijklmnopqrstuvwxyz0123456789-_")) || labels[^1].All(char.IsAsciiDigit))
             throw Malformed(spec, $"'{host}' is neither an address nor a DNS name");

@@ -6,7 +6,7 @@ namespace OverlayNet.Daemon.Registry;
 internal static class PeeringRules
 {
     /// <summary>What the addresses between two clusters have room for. Exported services and networks share the numbers.</summary>
-    public const int Slots = 31, MostNodes = 1023, MostNumbers = 2047, MostExports = 1000;
+    public const int Slots = 31, MostNodes = 1023, MostNumbers = 2047, MaxExports = 1000;
     public const int MaxAddresses = 32;
     private const string Nearest = "nearest";
     private static readonly List<string> AccessLevels = ["none", "read", "manage"];
@@ -56,7 +56,7 @@ internal static class PeeringRules
         if (export is not null)
             peering = peering with { ExportedTo = [.. List(export).Select(name => Named(snapshot, name).Name)] };
         foreach (var name in peering.ExportedTo.Except(service.Peering?.ExportedTo ?? []))
-            Limits.Check("export", snapshot.CountExportsTo(name) + 1, MostExports, "services for one peer");
+            Limits.Check("export", snapshot.CountExportsTo(name) + 1, MaxExports, "services for one peer");
         if (import is not null || failover is not null)
             peering = WithRemotes(snapshot, network, service, peering,
                 import ?? ImportOf(service) ?? "", failover ?? FailoverOf(service) ?? "");

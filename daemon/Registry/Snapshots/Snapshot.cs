@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
-using System.Runtime.CompilerServices;
 using OverlayNet.Contracts;
-using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -14,7 +12,6 @@ public sealed partial class Snapshot
 {
     /// <summary>The least length of an id's beginning that refers to the object, as in Docker's short ids.</summary>
     private const int MinIdPrefix = 4;
-    private static readonly ConditionalWeakTable<object, ILookup<string, string>> IdsByPrefix = [];
     private const string UsualInterface = "eth0";
 
     private static readonly ImmutableHashSet<string> NoIds = ImmutableHashSet<string>.Empty;
@@ -224,17 +221,14 @@ public sealed partial class Snapshot
         if (objects.TryGetValue(reference, out var exact) && IsInScope(exact))
             return Lookup<T>.Of([exact]);
         var name = reference.ToLowerInvariant();
-        var scopes = kind.NetworkOf is null ? [""] : networkId is null ? Networks.Keys : [networkId];
+        var scopes = kind.NetworkOf is null ? [""] : networkId is not null ? [networkId]
+            : ReferenceEquals(kind, Kinds.Service) ? this.ServicesNamed(name).Select(one => one.NetworkId).Distinct() : Networks.Keys;
         var named = scopes.SelectMany(scope => _byName.GetValueOrDefault(new NameKey(kind, scope, name)).All).ToList();
         if (named.Count > 0)
             return Lookup<T>.Of([.. named.Order(StringComparer.Ordinal).Select(id => objects[id])]);
         if (reference.Length < MinIdPrefix)
             return Lookup<T>.None;
-        // A cluster file may misspell a network in each of its services.
-        var ids = ReferenceEquals(kind, Kinds.Network)
-            ? IdsByPrefix.GetValue(objects,
-                _ => objects.Keys.ToLookup(id => id.PadRight(MinIdPrefix)[..MinIdPrefix]))[reference[..MinIdPrefix]]
-            : objects.Keys;
+        var ids = this.IdIndexOf(kind)?.Overlapping(reference) ?? objects.Keys;
         return Lookup<T>.Of([.. ids.Where(id => id.StartsWith(reference, StringComparison.Ordinal)).Select(id => objects[id])
             .Where(IsInScope)]);
     }

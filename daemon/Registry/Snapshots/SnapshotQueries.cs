@@ -13,10 +13,13 @@ internal static class SnapshotQueries
     private const int PortBits = 16;
 
     private static readonly SecondaryIndex<Network>
+        NetworkIds = new(Kinds.Network, one => [one.Id]),
         NetworkSubnets = new(Kinds.Network, one => new[] { one.Subnet4, one.Subnet6 }.OfType<IPNetwork>().Select(KeyOf)),
         NetworkVnis = new(Kinds.Network, one => [$"{one.Vni}"]);
 
     private static readonly SecondaryIndex<Service>
+        ServiceIds = new(Kinds.Service, one => [one.Id]),
+        ServiceNames = new(Kinds.Service, one => [one.Name]),
         ServiceAliases = new(Kinds.Service, one => one.Aliases.Select(alias => $"{one.NetworkId}/{alias}")),
         ServicePorts = new(Kinds.Service, one => one.Ports.SelectMany(KeysOf)),
         ServiceRanges = new(Kinds.Service, one => one.Ports.Any(port => port is { Published: not 0, Further: > 0 }) ? [one.NetworkId] : []),
@@ -31,9 +34,15 @@ internal static class SnapshotQueries
     private static readonly SecondaryIndex<FloatingVip>
         VipAddresses = new(Kinds.Vip, one => one.AllAddresses.Select(text => KeyOf(Vip.Vrrp.VirtualAddress.Parse(text).Address))),
         VipSets = new(Kinds.Vip, one => [one.LeaseSet]),
-        VipVrids = new(Kinds.Vip, one => [$"{one.Vrid}"]),
-        VipServices = new(Kinds.Vip, one => one.ServiceIds()),
-        VipPorts = new(Kinds.Vip, one => one.Ports.Select((port, i) => port.Further > 0 ? "range" : $"{i}"));
+        VipVrids = new(Kinds.Vip, VridKeys),
+        VipServices = new(Kinds.Vip, one => one.ServiceIds());
+
+    /// <returns>Null: it is not a kind that a cluster file may misspell in each of its objects.</returns>
+    public static KeyIndex? IdIndexOf(this Snapshot snapshot, ObjectKind kind) =>
+        kind == Kinds.Network ? NetworkIds.In(snapshot) : kind == Kinds.Service ? ServiceIds.In(snapshot) : null;
+
+    /// <summary>In all networks.</summary>
+    public static IEnumerable<Service> ServicesNamed(this Snapshot snapshot, string name) => ServiceNames.Exactly(snapshot, name);
 
     public static IEnumerable<Network> NetworksOverlapping(this Snapshot snapshot, IPNetwork subnet) =>
         NetworkSubnets.Overlapping(snapshot, KeyOf(subnet));
@@ -58,9 +67,6 @@ internal static class SnapshotQueries
     public static IEnumerable<Service> ServicesPublishingRanges(this Snapshot snapshot, string networkId) =>
         ServiceRanges.Exactly(snapshot, networkId);
 
-    /// <summary>At least the number of single ports that services and floating VIPs publish.</summary>
-    public static int SinglePortBound(this Snapshot snapshot) => ServicePorts.In(snapshot).Count + VipPorts.In(snapshot).Count;
-
     public static int CountExportsTo(this Snapshot snapshot, string peer) => ServiceExports.In(snapshot).CountOf(peer);
 
     /// <summary>Those that import a peer's service, or fail over to it.</summary>
@@ -79,12 +85,18 @@ internal static class SnapshotQueries
     /// <summary>In the order of their ids.</summary>
     public static IEnumerable<FloatingVip> VipsOfSet(this Snapshot snapshot, string leaseSet) => VipSets.Exactly(snapshot, leaseSet);
 
-    public static IEnumerable<FloatingVip> VipsWithVrid(this Snapshot snapshot, int vrid) => VipVrids.Exactly(snapshot, $"{vrid}");
+    /// <summary>Those that have this one's VRID and one of its interface names, on any node.</summary>
+    public static IEnumerable<FloatingVip> VipsWithVridOf(this Snapshot snapshot, FloatingVip vip) =>
+        VipVrids.Overlapping(snapshot, VridKeys(vip));
 
     public static IEnumerable<FloatingVip> VipsForwardingTo(this Snapshot snapshot, string serviceId) =>
         VipServices.Exactly(snapshot, serviceId);
 
-    public static IEnumerable<FloatingVip> VipsWithRanges(this Snapshot snapshot) => VipPorts.Exactly(snapshot, "range");
+    /// <summary>Builds the index of <see cref="VipsForwardingTo"/>, which each temporary copy would otherwise build again.</summary>
+    public static void IndexVipServices(this Snapshot snapshot) => VipServices.In(snapshot);
+
+    private static IEnumerable<string> VridKeys(FloatingVip vip) =>
+        (vip.NodeInterfaces?.Values ?? []).Append(vip.Interface).Select(name => $"{vip.Vrid}/{name}/");
 
     /// <summary>A single port is followed by its address. A range is split into aligned blocks.</summary>
     private static IEnumerable<string> KeysOf(ServicePort port)

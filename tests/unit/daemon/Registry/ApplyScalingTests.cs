@@ -23,6 +23,16 @@ public sealed class ApplyScalingTests
         ],
         ["floating VIPs"] = (i, v) =>
             [Of(Service(i, v)), new() { Vip = Vip(i, v) with { Service = $"s{i}", Network = "big", Ports = ["80"] } }],
+        ["two equal ranges"] = (i, v) =>
+            [Of(Service(i, v) with { Ports = [i < 2 ? $"198.18.{Host(i)}:100-199:100-199" : $"{10000 + i + (1000 * v)}:80"] })],
+        ["floating VIPs with ranges"] = (i, v) =>
+            [Of(Service(i, v) with { Ports = [] }), new() { Vip = Vip(i, v) with { Service = $"s{i}", Ports = ["80-89"] } }],
+        ["one VRID on many interfaces"] = (i, v) => [new() { Vip = Vip(i, v) with { Vrid = 1, Interface = $"eth{i}" } }],
+        ["services without their network"] = (i, v) =>
+        [
+            new() { Network = new() { Name = $"net{i}" } }, Of(Service(i, v) with { Network = $"net{i}" }),
+            new() { Vip = Vip(i, v) with { Service = $"s{i}", Ports = ["80"] } },
+        ],
         ["a renamed sync group"] = (i, v) => [new() { Vip = Vip(i, v) with { Name = $"vip{i}-{v}", SyncGroup = "all" } }],
     };
 
@@ -38,6 +48,34 @@ public sealed class ApplyScalingTests
         var small = await MeasureAsync(fixture.Registry.Copy(), shape, 50);
         var large = await MeasureAsync(fixture.Registry.Copy(), shape, 500);
         Assert.All(small, phase => Assert.InRange((double)large[phase.Key] / phase.Value, 5, 15));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(40)]
+    public async Task Ranges_without_room_are_refused_in_a_file_of_any_length(int others)
+    {
+        await using var fixture = await RegistryFixture.StartAsync(nodes: 0);
+        await fixture.NetworkAsync("big");
+        var services = Enumerable.Range(0, others + 2).Select(i =>
+            Of(Service(i, 0) with { Ports = [i < others ? $"{1000 + i}:80" : $"198.18.{Host(i)}:10000-60000:10000-60000"] }));
+
+        var report = await ClusterFileApplier.RunAsync(fixture.Registry, new() { Objects = [.. services] }, "test", (_, _) => { }, default);
+
+        Assert.Equal("no-room-for-ports", Assert.Single(report.Problems).Error.Code);
+        Assert.InRange(report.Problems[0].Object!.Value, others, others + 1);
+        Assert.Empty(fixture.Registry.Current.Services);
+    }
+
+    [Fact]
+    public void Merged_IPv6_networks_get_different_IPv4_subnets()
+    {
+        NetworkCreateRequest[] networks = [new() { Name = "a", Subnet6 = "fd00:a::/64" }, new() { Name = "b", Subnet6 = "fd00:b::/64" }];
+
+        var merged = MergedObjects.Resolve(Snapshot.Empty,
+            new() { Objects = [.. networks.Select(one => new WantedObject { Network = one })], Merge = [0, 1] }, []);
+
+        Assert.Equal(2, merged.Objects.Select(one => one.Network!.Subnet).OfType<string>().Distinct().Count());
     }
 
     [Fact]
@@ -87,7 +125,7 @@ public sealed class ApplyScalingTests
             Assert.True(applying.IsCompleted);
             var report = await applying;
             Assert.Null(report.Stopped ?? report.Problems.FirstOrDefault()?.Error);
-            Assert.InRange(report.Changes.Count, minChanges, 3 * minChanges);
+            Assert.InRange(report.Changes.Count, minChanges, (3 * minChanges) + Math.Sign(minChanges));
         }
 
         T Measure<T>(string phase, Func<T> action)
