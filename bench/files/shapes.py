@@ -44,6 +44,10 @@ def readers(count: int) -> dict[str, Case]:
         "keepalived, a firewall rule for each server": ("import keepalived --firewall rules", {
             "input": each(count, "virtual_server 10.1.$ip 80 { real_server 10.2.$ip 80 }\n"),
             "rules": "*filter\n:INPUT DROP\n" + each(count, "-A INPUT -s 10.3.$ip -d 10.1.$ip -p tcp --dport 80 -j ACCEPT\n") + "COMMIT"}),
+        "keepalived, a blocklist and as many servers": ("import keepalived --firewall rules", {
+            "input": each(count, "virtual_server 10.1.$ip 80 { real_server 10.2.$ip 80 }\n"),
+            "rules": "*filter\n:INPUT DROP\n" + each(count, "-A INPUT -s 10.$ip.9 -j DROP\n")
+                     + "-A INPUT -s 192.0.2.0/24 -j ACCEPT\nCOMMIT"}),
         "daemon configuration": one("config check", "dns:\n  domains:\n", "    - d$n.example=10.1.$ip\n"),
     }
 
@@ -54,6 +58,8 @@ def cluster_files(count: int) -> dict[str, str]:
         "services": head + each(count, "  s$n: {network: big, ports: ['80'], aliases: [a$n]}\n"),
         "published services": head + each(count, "  s$n: {network: big, ports: ['$port:80']}\n"),
         "external backends": head + each(count, "  s$n: {network: big, ports: ['80'], backends: ['10.2.$ip:80']}\n"),
+        "floating VIPs of other nodes": head + "  s: {network: big}\nvips:\n" + each(
+            count, "  v$n: {addresses: [10.3.$ip/16], interface: vlan$n, vrid: 1, node-labels: [edge=yes], service: s, ports: [80-89]}\n"),
         "networks": "name: big\nnetworks:\n" + each(count, "  n$n: {subnet: 10.$ip.0/24}\n"),
     }
 

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using OverlayNet.Contracts;
 
 namespace OverlayNet.Tools.Diagnosis.Firewall;
 
@@ -22,6 +23,12 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
     }
 
     public PacketMatcher Matcher { get; } = new(probe.Ruleset, probe.Packet) { IsReply = probe.IsReply, TrustsDynamicSets = false };
+
+    /// <summary>If the packet is accepted, no <see cref="ClientList"/> changes that for the client addresses up to this one.</summary>
+    public UInt128 AcceptedUntil { get; private set; } = UInt128.MaxValue;
+
+    /// <summary>The same, if it is not accepted.</summary>
+    public UInt128 RefusedUntil { get; private set; } = UInt128.MaxValue;
 
     private Ends Drop => probe.ChecksTracking ? Ends.Accepted : Ends.Dropped;
 
@@ -52,9 +59,9 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
     {
         if (_walked.TryGetValue(chain, out var ends))
             return ends;
-        foreach (var rule in ServerRules.For(chain, probe))
+        foreach (var (rule, clients) in ServerRules.For(chain, probe))
         {
-            var result = Evaluate(chain, rule, depth);
+            var result = clients is null ? Evaluate(chain, rule, depth) : EvaluateList(chain, rule, clients, depth);
             ends |= result & ~Ends.NextRule;
             if (!result.HasFlag(Ends.NextRule))
                 return _walked[chain] = ends;
@@ -62,10 +69,29 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
         return _walked[chain] = ends | Ends.Returned;
     }
 
-    private Ends Evaluate(Ruleset.Chain chain, Ruleset.Rule rule, int depth)
+    private Ends EvaluateList(Ruleset.Chain chain, Ruleset.Rule rule, ClientList clients, int depth)
+    {
+        var (client, undecided) = (probe.IsReply ? probe.Packet.Destination : probe.Packet.Source, _lastUndecided);
+        var ends = client.AddressFamily == clients.Family ? Evaluate(chain, rule, depth, clients.Position) : Ends.NextRule;
+        if (ends == Ends.NextRule)
+            return ends;
+        var (isListed, until) = clients.Addresses.Find(Prefixes.ToNumber(client));
+        var matches = isListed != clients.IsNegated;
+        // The entries ahead do not matter if they lead to the result that the packet gets anyway.
+        if (matches || (ends & ~Ends.NextRule) != Ends.Accepted)
+            AcceptedUntil = UInt128.Min(AcceptedUntil, until);
+        if (matches || (ends & ~Ends.NextRule) != Ends.Dropped)
+            RefusedUntil = UInt128.Min(RefusedUntil, until);
+        _lastUndecided = matches ? _lastUndecided : undecided;
+        return matches ? ends : Ends.NextRule;
+    }
+
+    /// <param name="assumed">The position of a match that is taken to hold.</param>
+    private Ends Evaluate(Ruleset.Chain chain, Ruleset.Rule rule, int depth, int assumed = -1)
     {
         bool? matches = true;
-        foreach (var statement in rule.Expressions.EnumerateArray().Select(expression => expression.EnumerateObject().First()))
+        foreach (var statement in rule.Expressions.EnumerateArray().Where((_, at) => at != assumed)
+            .Select(expression => expression.EnumerateObject().First()))
         {
             if (EndsOf(chain, rule, statement, depth) is { } ends)
                 return matches == true || ends == Ends.NextRule ? ends : Depending(rule, ends | Ends.NextRule);

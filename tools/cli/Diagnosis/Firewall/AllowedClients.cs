@@ -18,26 +18,36 @@ internal sealed record AllowedClients(List<IPNetwork> Subnets, List<Ruleset.Rule
     /// <returns>Null: the rules name too many addresses.</returns>
     public static AllowedClients? Of(IPNetwork all, IReadOnlyList<FirewallProbe> probes)
     {
-        var runs = new List<(UInt128 First, UInt128 Last)>();
-        var undecided = new HashSet<Ruleset.Rule>();
+        var (subnets, undecided) = (new List<IPNetwork>(), new HashSet<Ruleset.Rule>());
         var (first, end, comparisons) = (UInt128.Zero, Prefixes.LastOffset(all), 0);
-        while (comparisons <= MaxComparisons)
+        UInt128? acceptedFrom = null;
+        while (comparisons <= MaxComparisons && subnets.Count <= ServiceOptions.MaxAllowedSubnets)
         {
             var walks = probes.Select(probe => new AdmissionWalk(probe.For(Prefixes.At(all, first)))).ToList();
             var refused = walks.Find(walk => !walk.IsAccepted());
-            var last = walks.Select(walk => walk.Matcher.LastEquivalentClient).Append(end).Min();
-            if (refused is null && runs.Count > 0 && runs[^1].Last == first - 1)
-                runs[^1] = (runs[^1].First, last);
-            else if (refused is null)
-                runs.Add((first, last));
-            else if (refused.Undecided is { } rule)
+            var last = walks.Select(walk => UInt128.Min(walk.Matcher.LastEquivalentClient, refused?.RefusedUntil ?? walk.AcceptedUntil))
+                .Append(end).Min();
+            if (refused is null)
+                acceptedFrom ??= first;
+            else
+                EndRun(first - 1);
+            if (refused?.Undecided is { } rule)
                 undecided.Add(rule);
             if (last == end)
-                return new([.. runs.SelectMany(run => Prefixes.Covering(Prefixes.At(all, run.First), Prefixes.At(all, run.Last)))],
-                    [.. undecided]);
-            comparisons += walks.Sum(walk => walk.Matcher.Comparisons);
+            {
+                EndRun(end);
+                return new(subnets, [.. undecided]);
+            }
+            comparisons += walks.Sum(walk => walk.Matcher.Comparisons + 1);
             first = last + 1;
         }
         return null;
+
+        void EndRun(UInt128 through)
+        {
+            if (acceptedFrom is { } from)
+                subnets.AddRange(Prefixes.Covering(Prefixes.At(all, from), Prefixes.At(all, through)));
+            acceptedFrom = null;
+        }
     }
 }

@@ -128,31 +128,13 @@ internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
 
     private bool? Contains(JsonElement range, IPAddress address, bool isClient)
     {
-        if (RangeOf(range) is not var (first, last))
+        if (AddressRanges.Parse(range, packet.Destination.AddressFamily) is not var (first, last))
             return null;
         var number = Prefixes.ToNumber(address);
         if (isClient && number <= last)
             LastEquivalentClient = UInt128.Min(LastEquivalentClient, number < first ? first - 1 : last);
         return number >= first && number <= last;
     }
-
-    /// <returns>Null: it is no address, range or prefix of the packet's family.</returns>
-    private (UInt128 First, UInt128 Last)? RangeOf(JsonElement value)
-    {
-        if (value.ValueKind != JsonValueKind.Object)
-            return AddressOf(value) is { } only ? (Prefixes.ToNumber(only), Prefixes.ToNumber(only)) : null;
-        if (value.TryGetProperty("range", out var ends) && AddressOf(ends[0]) is { } first && AddressOf(ends[1]) is { } last)
-            return (Prefixes.ToNumber(first), Prefixes.ToNumber(last));
-        if (!value.TryGetProperty("prefix", out var parts) || AddressOf(parts.GetProperty("addr")) is not { } address
-            || !parts.GetProperty("len").TryGetByte(out var length) || length > Prefixes.Bits(address))
-            return null;
-        var prefix = Prefixes.Of(address, length);
-        return (Prefixes.ToNumber(prefix.BaseAddress), Prefixes.ToNumber(prefix.BaseAddress) + Prefixes.LastOffset(prefix));
-    }
-
-    private IPAddress? AddressOf(JsonElement value) =>
-        value.ValueKind == JsonValueKind.String && IPAddress.TryParse(value.GetString(), out var address)
-        && address.AddressFamily == packet.Destination.AddressFamily ? address : null;
 
     /// <summary>What the packet has there: text for names and addresses, "" where the header is not in it; null: unknown.</summary>
     private string? Value(JsonElement left)

@@ -259,7 +259,7 @@ internal sealed class Ruleset
         public bool IsCatchAll => Statements.Any(name => name is "drop" or "reject")
             && Statements.All(name => name is "drop" or "reject" or "counter" or "log");
 
-        private IEnumerable<string> Statements =>
+        public IEnumerable<string> Statements =>
             Expressions.EnumerateArray().Select(expression => expression.EnumerateObject().First().Name);
 
         public override string ToString() =>

@@ -66,7 +66,7 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
             Input = InstancesWith(packet.Destination).FirstOrDefault(instance => instance.Node == firewall.Node)?.ReceivingInterface,
         }, "input")).ToList();
         if (AllowedClients.Of(all, requests.ConvertAll(probe => probe with { Hook = "prerouting", ChecksTracking = true }))
-            is { IsEverybody: false })
+            is not { IsEverybody: true })
             into.Note(place, "a NOTRACK rule matches this virtual server, and a service does not answer without connection tracking",
                 "remove that rule on every host before you apply the file");
         List<FirewallProbe> probes =
