@@ -48,7 +48,10 @@ public static class SavedText
         return new string(characters, 0, length);
     }
 
-    /// <summary>Lines of ASCII follow UTF-16, as when a shell appends to a file that PowerShell wrote.</summary>
+    /// <summary>UTF-8 follows UTF-16, as when a shell appends to a file that PowerShell wrote.</summary>
+    /// <remarks>Without a final newline, the UTF-8 must begin a line: a UTF-16 line may end in letters without a zero byte.</remarks>
     public static bool IsMixed(ReadOnlySpan<byte> text) => EncodingOf(text).Encoding is UnicodeEncoding
-        && text[(text.LastIndexOf((byte)0) + 1)..] is [_, _, _, _, .., (byte)'\n'] tail && Utf8.IsValid(tail);
+        && text.LastIndexOf((byte)0) is > 0 and var zero && text[(zero + 1)..] is [_, _, ..] tail && Utf8.IsValid(tail)
+        && (tail is [_, _, _, _, .., (byte)'\n'] || text.Length % 2 == 1 || (zero % 2 == 1 && text[zero - 1] == '\n')
+            || tail[..2].Contains((byte)'\n'));
 }

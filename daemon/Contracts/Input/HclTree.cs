@@ -144,19 +144,27 @@ public sealed class HclTree
                 text.Append(_text[_at]);
                 continue;
             }
-            var letter = _text[++_at];
-            if (letter == 'u' && _at + 4 < _text.Length
-                && ushort.TryParse(_text.AsSpan(_at + 1, 4), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var code))
-            {
-                text.Append((char)code);
-                _at += 4;
-            }
-            else
-            {
-                text.Append(letter switch { 'n' => '\n', 't' => '\t', 'r' => '\r', _ => letter });
-            }
+            _at++;
+            text.Append(Escaped());
         }
         throw new FormatException("a quotation mark is never closed");
+    }
+
+    /// <summary>Reads what follows a backslash, as in Go, and stops at its last character.</summary>
+    private string Escaped()
+    {
+        var rest = _text.AsSpan(_at);
+        var digits = rest[0] switch { 'x' => 2, 'u' => 4, 'U' => 8, _ => 0 };
+        if (digits < rest.Length
+            && uint.TryParse(rest.Slice(1, digits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var code))
+        {
+            _at += digits;
+            return Rune.IsValid(code) ? new Rune(code).ToString() : $"{(char)code}";
+        }
+        if (rest is not [>= '0' and <= '3', >= '0' and <= '7', >= '0' and <= '7', ..])
+            return $"{("abfnrtv".IndexOf(rest[0]) is >= 0 and var control ? "\a\b\f\n\r\t\v"[control] : rest[0])}";
+        _at += 2;
+        return $"{(char)Convert.ToByte(rest[..3].ToString(), 8)}";
     }
 
     /// <summary><c>&lt;&lt;END</c> up to a line with that word; with a hyphen, indented.</summary>

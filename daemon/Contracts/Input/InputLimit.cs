@@ -24,8 +24,8 @@ public sealed class InputLimit
         RequestBytes = new(16 << 20, "the objects make a request larger than", null, "apply them in parts, each with its own 'name:'"),
         ValueBytes = new(65_536, "a value of this object exceeds", "bytes", "shorten it"),
         Entries = new(32_768, "this list or mapping exceeds", "entries", "shorten it, or apply it in parts with different 'name:' keys"),
-        Aliases = new(1024, "this service exceeds", "aliases on one network", "remove some of them"),
-        Ports = new(4096, "this service exceeds", "ports", "remove entries from 'expose', or use port ranges");
+        Aliases = new(ServiceOptions.MaxAliases, "this service exceeds", "aliases on one network", "remove some of them"),
+        Ports = new(ServiceOptions.MaxPorts, "this service exceeds", "ports", "remove entries from 'expose', or use port ranges");
 
     private readonly string _subject, _remedy;
     private readonly string? _unit;

@@ -6,7 +6,7 @@ namespace OverlayNet.Contracts.Input;
 /// <param name="size">For all files together; null: <see cref="InputLimit.Bytes"/>.</param>
 public sealed class InputReader(InputLimit? size = null)
 {
-    private readonly Dictionary<string, string> _byIdentity = [], _byName = [];
+    private readonly Dictionary<string, string> _byIdentity = [], _byName = [], _identities = [];
     private readonly List<(string Identity, Place From)> _open = [];
     private readonly HashSet<string> _included = [], _parsed = [];
 
@@ -77,8 +77,9 @@ public sealed class InputReader(InputLimit? size = null)
         select cause;
 
     /// <summary>The same for paths to one file from one directory. A link elsewhere differs, as its relative includes do.</summary>
-    public static string LocationOf(string path) =>
+    public string LocationOf(string path) =>
         $"{IdentityOf(path)} {IdentityOf(Path.GetDirectoryName(path) is [_, ..] directory ? directory : ".")}";
 
-    private static string IdentityOf(string path) => path == TextFile.StandardInput ? path : FileOps.Identity(path) ?? path;
+    private string IdentityOf(string path) => path == TextFile.StandardInput ? path
+        : _identities.GetValueOrDefault(path) ?? (_identities[path] = FileOps.Identity(path) ?? path);
 }

@@ -32,6 +32,10 @@ public sealed class ImportedNameTests : ReaderFixture
         Assert.Equal(["lan", "a-b-2", "a-b"], NamesIn(Accepted("consul-hcl", """service { name = "a.b" } service { name = "a-b" }""")));
 
     [Fact]
+    public void A_valid_name_stays_with_its_floating_VIP() => Assert.Equal(["vi-1-2", "vi-1"], NamesIn(Accepted("keepalived", Each(2, n =>
+        $"vrrp_instance {(n == 1 ? "VI_1" : "vi-1")} {{\ninterface e\nvirtual_router_id {n}\nvirtual_ipaddress {{ 10.0.0.{n} }}\n}}\n"))));
+
+    [Fact]
     public void A_numbered_name_still_fits_a_DNS_label() =>
         Assert.All(NamesIn(Accepted("consul-hcl", Each(120, n => $"service {{ name = \"{new string('x', 70)}{n}\" }}"))),
             name => Assert.InRange(name.Length, 1, 63));

@@ -134,4 +134,11 @@ public sealed class InputLimitTests : ReaderFixture
     [Fact]
     public void The_manual_lists_every_limit() => Assert.All(typeof(InputLimit).GetFields(),
         one => Assert.Contains($"| {one.GetValue(null)}", File.ReadAllText(Path.Combine(Promises.FilePromises.Root, "docs/sizing.md"))));
+
+    [Theory]
+    [InlineData("keepalived", "virtual_server 10.0.0.1 80 {\n", "real_server 10.1.0.1 #\n", "}")]
+    [InlineData("consul-hcl", "", "service { name = \"a\" id = \"#\" port = # }\n", "")]
+    public void An_import_notes_more_backends_than_apply_takes(string format, string head, string item, string tail) =>
+        Assert.Contains("input:1:", Read(format, head + Each(257, n => item.Replace("#", $"{n}")) + tail).Messages.Split('\n')
+            .Single(line => line.Contains("the limit of 256 external backends")));
 }

@@ -78,10 +78,25 @@ public sealed class SavedFileTests : ReaderFixture
     }
 
     [Theory]
+    [InlineData("one\r\n", "even")]
+    [InlineData("one\r\n", "odd")]
+    [InlineData("one", "\neven!")]
+    [InlineData("one\n# 配置文件", "")]
+    [InlineData("one\n# настройки", "")]
+    [InlineData("one\n\n", "")]
+    public void Appended_text_without_a_final_newline_is_not_lost(string saved, string appended) =>
+        Assert.All([Encoding.Unicode, Encoding.BigEndianUnicode], encoding => Assert.Equal(appended != "",
+            Contracts.SavedText.IsMixed([.. encoding.GetBytes('\ufeff' + saved), .. Encoding.UTF8.GetBytes(appended)])));
+
+    [Theory]
     [InlineData("configuration", "log:\n  # level: info\nnode.name: a\n\0\0", "[node.name, a]")]
     [InlineData("compose", "x-a: &a {expose: [80]}\n---\nservices: {web: *a }", "ports: [80]")]
     [InlineData("consul-hcl", """service { name = "a" port = 0x50 }""", "ports: [80]")]
     [InlineData("consul-hcl", """service { name = "a" tags = ["${f("x")}"] }""", """${f(\"x\")}""")]
+    [InlineData("consul-hcl", """service { name = "\x61\142\U00000063" }""", " abc:")]
+    [InlineData("compose", "services:\n  a:\n    expose: [\n      80\n    ]\n    command: \"\n      run\n    \"\n  b: {}", "ports: [80]")]
+    [InlineData("cluster", "networks:\n  a: {\n    mtu: 1400\n  }  # comment", "mtu: 1400")]
+    [InlineData("cluster", "networks:\n  a:\n    labels:\n      k: |- # comment\n        {\n\n        }", @"{\n\n}")]
     public void Unusual_but_valid_syntax_is_read(string format, string text, string expected) =>
         Assert.Contains(expected, Accepted(format, text));
 }

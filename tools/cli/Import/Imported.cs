@@ -39,6 +39,16 @@ internal sealed class Imported
     public void Add(string section, string name, IEnumerable<Setting?> settings) =>
         Objects.Add(new FileObject(section, name, [.. settings.OfType<Setting>()]));
 
+    /// <summary>A service's external backends, with a note if <c>apply</c> will refuse their number.</summary>
+    public Setting? Backends(Place place, IEnumerable<string> backends)
+    {
+        var setting = Several("backends", backends);
+        if (setting?.Several?.Count > ServiceOptions.MaxBackends)
+            Note(place, $"this service exceeds the limit of {ServiceOptions.MaxBackends} external backends",
+                "split its backends over several services before you apply the file");
+        return setting;
+    }
+
     public static Setting? One(string key, string? value) => value is { Length: > 0 } ? new Setting(key, value) : null;
 
     public static Setting? Several(string key, IEnumerable<string> values) =>

@@ -38,6 +38,9 @@ internal sealed class ImportedNames(string kind, Imported into, bool keepUndersc
         {
             var reason = label != stem ? $"'{stem}' is the name of another"
                 : suffix.Length > 0 ? "another one has the same name"
+                : original.Contains("--", StringComparison.Ordinal) && DnsLabel.From(original, keepUnderscores, MaxStem) == original
+                    ? "an import joins repeated hyphens"
+                : original == "tasks" || original.All(char.IsAsciiDigit) ? "'tasks' and plain numbers cannot be names"
                 : $"a name must be a lower-case DNS label of at most {MaxStem} characters";
             into.Rename(place, $"'{original}'", label, reason);
         }

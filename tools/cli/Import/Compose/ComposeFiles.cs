@@ -21,7 +21,7 @@ internal sealed class ComposeFiles(Imported notes, List<Problem> problems)
                 "give the path of a local Compose file"));
             return [];
         }
-        var location = InputReader.LocationOf(file);
+        var location = notes.Input.LocationOf(file);
         if (_documents.TryGetValue(location, out var known))
             return known;
         var text = notes.Input.Read(file, referrer);

@@ -166,7 +166,7 @@ internal sealed class ConsulImport(Imported into, string? network)
             new("network", network ?? OwnNetwork),
             // The VIP has one port, from which it forwards to each backend's own.
             Imported.Several("ports", places.Count > 0 ? ports.Take(1) : ports),
-            Imported.Several("backends", places.Select(same => same.First().Backend(shared))),
+            into.Backends(pool[0].Definition.Place, places.Select(same => same.First().Backend(shared))),
             .. shared?.Settings ?? [],
             Imported.Named("labels", labels),
         ]);

@@ -59,6 +59,8 @@ internal sealed class KeepalivedImport(Imported into)
     private void AddVips()
     {
         var (names, groupNames) = (new ImportedNames("vip", into), new ImportedNames("group", into));
+        names.Reserved.UnionWith(_routers.Select(router => router.First.Name));
+        groupNames.Reserved.UnionWith(_routers.Select(router => router.Group).OfType<string>());
         var (groups, byVrid) = (_routers.ToLookup(router => router.Group), new Dictionary<(string, string, bool), string>());
         foreach (var (index, router) in _routers.Index())
         {

@@ -31,7 +31,7 @@ internal sealed class Statement(Place place, IReadOnlyList<string> words, List<S
     public string? Value => Words.Count > 1 ? Words[1] : null;
 
     /// <summary>Its words with all of keepalived's escapes, as commands need them; null: a quote is not closed.</summary>
-    public IReadOnlyList<string>? QuotedWords => WholeLine is null ? Words : CommandSyntax.Split(WholeLine);
+    public IReadOnlyList<string>? QuotedWords => field ??= WholeLine is null ? Words : CommandSyntax.Split(WholeLine);
 
     /// <summary>Null: it shares its line with braces.</summary>
     private string? WholeLine { get; init; }

@@ -157,7 +157,7 @@ internal sealed class VirtualServers(Imported into, string? network)
             var name = NameOf(server, port.Key, isUdp, port.First().Address);
             var settings = new List<Setting?>
             {
-                Imported.Several("backends", backends.Select(Backend).OfType<string>()),
+                into.Backends(server.Place, backends.Select(Backend).OfType<string>()),
                 Imported.One("scheduler", into.Scheduler(server.Last("lb_algo", "lvs_sched")?.Place ?? server.Place,
                     server.Last("lb_algo", "lvs_sched")?.Value ?? "wlc")),
                 // Its initial value is six minutes.
