@@ -129,7 +129,8 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
         }
         foreach (var defaults in Families.Select(family => Defaults(family, RouteTable.Main).ToList()))
         {
-            if (defaults.Find(route => route.Metric == Metric) is { } own && defaults.Exists(route => (route.Metric ?? 0) < Metric))
+            if (defaults.Find(route => route.Metric == Metric) is { } own
+                && defaults.Exists(route => (route.Metric ?? 0) < Metric && !WasDisplaced(route)))
                 yield return RouteRoutes.Deleting(own);
         }
     }
@@ -148,7 +149,8 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
         {
             if (Facing(route.Gateway!) is { } source)
                 requests.AddRange(Missing(route.Interface, [new Uplink(source.Address, route.Gateway!)]));
-            requests.Add(RouteRoutes.Deleting(route));
+            var mark = DefaultRoute(route.Interface, route.Gateway!, TableOf(route.Interface)) with { Metric = Metric };
+            requests.AddRange([RouteRoutes.Replacing(mark), RouteRoutes.Deleting(route)]);
         }
         requests.Add(RouteRoutes.Replacing(DefaultRoute(target.Interface, gateway, RouteTable.Main) with { Metric = Metric }));
         return requests;
@@ -156,6 +158,13 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
         LinkAddress? Facing(IPAddress router) =>
             addresses.FirstOrDefault(address => NetworkPrefix.Containing(address.Address, address.PrefixLength).Contains(router));
     }
+
+    /// <summary>
+    /// <see cref="MoveTo"/> has taken the default route from this link before. Docker restores it after a disconnect, and until the next
+    /// move only our own route shows which network had it.
+    /// </summary>
+    private bool WasDisplaced(Route route) =>
+        Defaults(route.Destination.BaseAddress.AddressFamily, TableOf(route.Interface)).Any(one => one.Metric == Metric);
 
     private static uint TableOf(int link) => TableBase + (uint)link;
 

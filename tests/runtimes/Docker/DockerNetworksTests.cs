@@ -50,6 +50,16 @@ public abstract class DockerNetworksScenarios(DockerCluster cluster)
             AwaitGateways("first1", "10.82.0.1");
         }
 
+        // Docker restores this route at the disconnect, and a resync may see it before the daemon has handled the event.
+        var restored = (string)_one.Inspect("first1")["NetworkSettings"]!["Networks"]!["b-bridge"]!["Gateway"]!;
+        string[] route = [$"--net=/proc/{_one.Inspect("first1")["State"]!["Pid"]}/ns/net", "ip", "route"];
+        Commands.Run("nsenter", [.. route, "add", "default", "via", restored]).Succeeded();
+        cluster.Manager.Cli("service", "create", "--network", "m-first", "later");
+        var revision = (long)cluster.Manager.CliJson("status")["registryRevision"]!;
+        Wait.Until("a resync", () => (long)_one.Node.CliJson("status")["comparedRevision"]! >= revision, TimeSpan.FromMinutes(3));
+        Assert.Equal([restored, "10.82.0.1"], DefaultGateways("first1"));
+        Commands.Run("nsenter", [.. route, "del", "default", "via", restored]).Succeeded();
+
         _one.Run("network", "disconnect", "a-bridge", "first1");
         inbound.AssertAlive();
         AwaitGateways("first1", "10.82.0.1");
