@@ -51,7 +51,7 @@ public sealed class EndingTests : IDisposable
             """);
 
         Assert.Matches(@"(?s)warning: tcp.refused.*\n\d+ packets, 0 errors, 1 warning\n", result.Output);
-        Assert.Equal(3, Tshark(_bed.PathOf("copy"), "tcp.flags.reset == 1", "frame.number").Count);
+        Assert.Equal(3, Tshark(_bed.PathOf("copy"), "tcp.flags.reset == 1 && tcp.srcport == 81", "frame.number").Count);
     }
 
     [Fact]
