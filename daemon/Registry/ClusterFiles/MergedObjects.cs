@@ -18,6 +18,7 @@ internal sealed class MergedObjects
     private readonly List<Pool> _pools = [];
     private readonly Dictionary<(string Network, string Name, string Tags), Pool> _byTags = [];
     private readonly Dictionary<(string Network, string NameOrAlias), Pool> _byName = [];
+    private readonly Dictionary<(string Network, string Stem), int> _lastNumbers = [];
     private readonly HashSet<string?> _networks;
     private RegistryState? _allocation;
 
@@ -129,8 +130,9 @@ internal sealed class MergedObjects
     {
         var service = pool.Service;
         var tagged = DnsLabel.From(string.Join('-', [service.Name, .. pool.Tags.Order(StringComparer.Ordinal)]), true, maxLength: 56);
-        var name = Enumerable.Range(2, _byName.Count).Select(number => $"{tagged}-{Names.Text(number)}").Prepend(tagged)
-            .Prepend(service.Name).First(one => !_byName.ContainsKey((service.Network, one)));
+        var (name, stem) = (_byName.ContainsKey((service.Network, service.Name)) ? tagged : service.Name, (service.Network, tagged));
+        while (_byName.ContainsKey((service.Network, name)))
+            name = $"{tagged}-{Names.Text(_lastNumbers[stem] = _lastNumbers.GetValueOrDefault(stem, 1) + 1)}";
         return name == service.Name ? service
             : service with { Name = name, Labels = new(service.Labels ?? []) { [ConsulLabels.Service] = pool.Key.Name } };
     }

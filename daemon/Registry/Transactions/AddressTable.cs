@@ -20,6 +20,9 @@ internal sealed class AddressTable
     /// </summary>
     public HashSet<IPAddress> Pending { get; private init; } = [];
 
+    /// <summary>The pools that a search has found full since <see cref="Entries"/> last changed.</summary>
+    public HashSet<(IPNetwork Prefix, UInt128 First, UInt128 Last)> Full { get; } = [];
+
     /// <summary>The last address given out of each family.</summary>
     public IPAddress? Last4 { get; set; }
     public IPAddress? Last6 { get; set; }
@@ -100,10 +103,17 @@ internal readonly struct AddressPool
     public UInt128 OffsetOf(IPAddress address) => Prefixes.Offset(_prefix, address);
 
     /// <returns>Null: every address is taken.</returns>
-    public IPAddress? Next(IPAddress? last, long nowUnixMs, TimeSpan quarantine) =>
+    public IPAddress? Next(IPAddress? last, long nowUnixMs, TimeSpan quarantine)
+    {
+        if (_table.Full.Contains((_prefix, _first, _last)))
+            return null;
         // One that another request is about to take may yet stay free, and the store's guard decides. Nobody is refused for it.
-        After(last, nowUnixMs, quarantine, sparesPending: true)
+        var next = After(last, nowUnixMs, quarantine, sparesPending: true)
             ?? OldestFreed() ?? (_table.Pending.Count > 0 ? After(last, nowUnixMs, quarantine, sparesPending: false) : null);
+        if (next is null && _table.Pending.Count + Avoided.Count == 0)
+            _table.Full.Add((_prefix, _first, _last));
+        return next;
+    }
 
     private IPAddress? After(IPAddress? last, long nowUnixMs, TimeSpan quarantine, bool sparesPending)
     {

@@ -106,7 +106,10 @@ internal sealed class RegistryState
         _gone.Clear();
         _removedNames.Clear();
         foreach (var table in _addresses.Values)
+        {
             table.Entries.Clear();
+            table.Full.Clear();
+        }
         (LastVni, UnavailableSubnets) = (0, 0);
         VipAddresses.Clear();
         (Recovery, Timelines, Converted) = (new(), new(identity.Incarnation, []), null);
@@ -242,6 +245,7 @@ internal sealed class RegistryState
         var networkId = rest[..slash].ToString();
         var address = new IPAddress(Convert.FromHexString(rest[(slash + 1)..]));
         var table = Addresses(networkId);
+        table.Full.Clear();
         if (change.Value is null)
         {
             table.Entries.Remove(address);
