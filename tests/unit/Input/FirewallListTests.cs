@@ -35,14 +35,47 @@ public sealed class FirewallListTests
     [InlineData("DROP", "DROP", "192.0.2.0/24")]
     [InlineData("ACCEPT", "ACCEPT", "0.0.0.0/0")]
     [InlineData("ACCEPT", "DROP", null)]
-    public void The_work_for_a_server_does_not_grow_with_a_list(string policy, string verdict, string? expected)
-    {
-        Assert.InRange(Allocated(3000) / Allocated(300), 0.5, 1.5);
+    public void The_work_for_a_server_does_not_grow_with_a_list(string policy, string verdict, string? expected) =>
+        AssertConstant(count => Saved("", policy,
+            [.. Enumerable.Range(0, 3 * count).Select(n => $"-s {Address(n)} -j {verdict}"), "-s 192.0.2.0/24 -j ACCEPT"]), expected);
 
-        double Allocated(int count)
+    /// <param name="rules">Repeated with a number for #, and an address for @.</param>
+    [Theory]
+    [InlineData("-s @ -j DROP;-s @ -j REJECT")]
+    [InlineData("-s @ -p tcp --dport 80 -j DROP;-s @ -p tcp --dport 443 -j DROP")]
+    [InlineData("-p tcp -m multiport --dports 1#0,2#0 -j DROP")]
+    [InlineData("-d @/30 -p tcp --dport 80 -j DROP;-p tcp --dport 1#0 -j ACCEPT")]
+    public void Interleaved_lists_and_rules_for_other_servers_add_no_work(string rules) => AssertConstant(count => Saved("", "DROP",
+    [
+        .. Enumerable.Range(0, count).SelectMany(n => rules.Replace("#", $"{n}").Replace("@", Address(n)).Split(';')),
+        "-s 192.0.2.0/24 -j ACCEPT",
+    ]));
+
+    [Theory]
+    [InlineData("{'match': {'op': '==', 'left': ADDRESS, 'right': '@s'}}, {'accept': null}", "'@'")]
+    [InlineData("{'match': {'op': '==', 'left': {'concat': [ADDRESS, PORT]}, 'right': '@s'}}, {'accept': null}", "{'concat': ['@', 80]}")]
+    [InlineData("{'vmap': {'key': ADDRESS, 'data': '@s'}}", "['@', {'accept': null}]")]
+    public void A_server_is_looked_up_in_sets_and_maps(string statements, string element) => AssertConstant(count =>
+    {
+        var elements = Enumerable.Range(0, count).Select(Address).Append("203.0.113.1").Select(one => element.Replace("@", one));
+        return Ruleset.Parse($$"""
+            {'nftables': [{'set': {'family': 'ip', 'table': 't', 'name': 's', 'elem': [{{string.Join(',', elements)}}] } },
+            {'chain': {'family': 'ip', 'table': 't', 'name': 'c', 'hook': 'input', 'policy': 'drop'} },
+            {'rule': {'family': 'ip', 'table': 't', 'chain': 'c', 'handle': 1, 'expr': [{'match': {'op': '==',
+            'left': {'payload': {'protocol': 'ip', 'field': 'saddr'} }, 'right': {'prefix': {'addr': '192.0.2.0', 'len': 24} } } },
+            {{statements}}] } }] }
+            """.Replace("ADDRESS", "{'payload': {'protocol': 'ip', 'field': 'daddr'}}")
+            .Replace("PORT", "{'payload': {'protocol': 'tcp', 'field': 'dport'}}").Replace('\'', '"'));
+    });
+
+    private static string Address(int n) => $"10.{n / 250}.{n % 250}.8";
+
+    private static void AssertConstant(Func<int, Ruleset> rulesOf, string? expected = "192.0.2.0/24")
+    {
+        Assert.InRange(Allocated(rulesOf(1000)) / Allocated(rulesOf(100)), 0.5, 1.5);
+
+        double Allocated(Ruleset rules)
         {
-            var rules = Saved("", policy,
-                [.. Enumerable.Range(0, count).Select(n => $"-s 10.{n / 250}.{n % 250}.9 -j {verdict}"), "-s 192.0.2.0/24 -j ACCEPT"]);
             Allowed(rules, "0.0.0.0/0");
             var before = GC.GetAllocatedBytesForCurrentThread();
             Assert.Equal(expected, Allowed(rules, "0.0.0.0/0")?.Subnets.Single().ToString());

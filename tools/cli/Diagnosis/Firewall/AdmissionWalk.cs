@@ -10,6 +10,7 @@ namespace OverlayNet.Tools.Diagnosis.Firewall;
 internal sealed class AdmissionWalk(FirewallProbe probe)
 {
     private readonly Dictionary<Ruleset.Chain, Ends> _walked = [];
+    private readonly UInt128 _client = Prefixes.ToNumber(probe.IsReply ? probe.Packet.Destination : probe.Packet.Source);
     private Ruleset.Rule? _lastUndecided;
 
     [Flags]
@@ -24,11 +25,14 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
 
     public PacketMatcher Matcher { get; } = new(probe.Ruleset, probe.Packet) { IsReply = probe.IsReply, TrustsDynamicSets = false };
 
-    /// <summary>If the packet is accepted, no <see cref="ClientList"/> changes that for the client addresses up to this one.</summary>
+    /// <summary>If the packet is accepted, no <see cref="FieldList"/> changes that for the client addresses up to this one.</summary>
     public UInt128 AcceptedUntil { get; private set; } = UInt128.MaxValue;
 
     /// <summary>The same, if it is not accepted.</summary>
     public UInt128 RefusedUntil { get; private set; } = UInt128.MaxValue;
+
+    /// <summary>How many lists it has searched for the client.</summary>
+    public int Lookups { get; private set; }
 
     private Ends Drop => probe.ChecksTracking ? Ends.Accepted : Ends.Dropped;
 
@@ -59,9 +63,9 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
     {
         if (_walked.TryGetValue(chain, out var ends))
             return ends;
-        foreach (var (rule, clients) in ServerRules.For(chain, probe))
+        foreach (var rule in ServerRules.For(chain, probe))
         {
-            var result = clients is null ? Evaluate(chain, rule, depth) : EvaluateList(chain, rule, clients, depth);
+            var result = rule.Clients is { } clients ? EvaluateList(chain, rule, clients, depth) : Evaluate(chain, rule, depth);
             ends |= result & ~Ends.NextRule;
             if (!result.HasFlag(Ends.NextRule))
                 return _walked[chain] = ends;
@@ -69,14 +73,16 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
         return _walked[chain] = ends | Ends.Returned;
     }
 
-    private Ends EvaluateList(Ruleset.Chain chain, Ruleset.Rule rule, ClientList clients, int depth)
+    private Ends EvaluateList(Ruleset.Chain chain, ListedRule rule, FieldList clients, int depth)
     {
-        var (client, undecided) = (probe.IsReply ? probe.Packet.Destination : probe.Packet.Source, _lastUndecided);
-        var ends = client.AddressFamily == clients.Family ? Evaluate(chain, rule, depth, clients.Position) : Ends.NextRule;
+        Lookups++;
+        var (isListed, until) = clients.Values.Find(_client);
+        var (matches, undecided) = (isListed != clients.IsNegated, _lastUndecided);
+        if (!clients.AppliesTo(probe.Packet) || (!matches && until >= AcceptedUntil && until >= RefusedUntil))
+            return Ends.NextRule;
+        var ends = matches || clients.Values.All.Count > 1 ? Evaluate(chain, rule, depth) : Ends.None;
         if (ends == Ends.NextRule)
             return ends;
-        var (isListed, until) = clients.Addresses.Find(Prefixes.ToNumber(client));
-        var matches = isListed != clients.IsNegated;
         // The entries ahead do not matter if they lead to the result that the packet gets anyway.
         if (matches || (ends & ~Ends.NextRule) != Ends.Accepted)
             AcceptedUntil = UInt128.Min(AcceptedUntil, until);
@@ -86,11 +92,12 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
         return matches ? ends : Ends.NextRule;
     }
 
-    /// <param name="assumed">The position of a match that is taken to hold.</param>
-    private Ends Evaluate(Ruleset.Chain chain, Ruleset.Rule rule, int depth, int assumed = -1)
+    /// <summary>Assumes that the rule's lists match.</summary>
+    private Ends Evaluate(Ruleset.Chain chain, ListedRule listed, int depth)
     {
+        var rule = listed.Rule;
         bool? matches = true;
-        foreach (var statement in rule.Expressions.EnumerateArray().Where((_, at) => at != assumed)
+        foreach (var statement in rule.Expressions.EnumerateArray().Where((_, at) => !listed.IsListed(at))
             .Select(expression => expression.EnumerateObject().First()))
         {
             if (EndsOf(chain, rule, statement, depth) is { } ends)

@@ -38,7 +38,7 @@ internal sealed record AllowedClients(List<IPNetwork> Subnets, List<Ruleset.Rule
                 EndRun(end);
                 return new(subnets, [.. undecided]);
             }
-            comparisons += walks.Sum(walk => walk.Matcher.Comparisons + 1);
+            comparisons += walks.Sum(walk => walk.Matcher.Comparisons + walk.Lookups);
             first = last + 1;
         }
         return null;

@@ -128,7 +128,7 @@ internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
 
     private bool? Contains(JsonElement range, IPAddress address, bool isClient)
     {
-        if (AddressRanges.Parse(range, packet.Destination.AddressFamily) is not var (first, last))
+        if (NumberRanges.Parse(range, packet.Destination.AddressFamily) is not var (first, last))
             return null;
         var number = Prefixes.ToNumber(address);
         if (isClient && number <= last)

@@ -16,4 +16,13 @@ internal static class RuleJson
 
     public static JsonElement? Member(JsonElement? of, string name) =>
         of is { ValueKind: JsonValueKind.Object } members && members.TryGetProperty(name, out var member) ? member : null;
+
+    public static string? SetNameOf(JsonElement value) =>
+        value.ValueKind == JsonValueKind.String && value.GetString() is ['@', .. var name] ? name : null;
+
+    /// <returns>The elements of an inline or named set; null: it is none, or its elements come and go.</returns>
+    public static JsonElement? StaticSet(Ruleset ruleset, Ruleset.Rule rule, JsonElement value) =>
+        SetNameOf(value) is not { } name ? Member(value, "set")
+        : ruleset.IsDynamic(rule.Family, rule.Table, name) ? null
+        : ruleset.Set(rule.Family, rule.Table, name);
 }

@@ -1,60 +1,61 @@
-using System.Net;
 using System.Runtime.CompilerServices;
-using System.Text.Json;
 using OverlayNet.Contracts;
-using static OverlayNet.Tools.Diagnosis.Firewall.RuleJson;
 
 namespace OverlayNet.Tools.Diagnosis.Firewall;
 
 /// <summary>
-/// A chain's rules by the one server address and port that they require. A load balancer often has a rule for each virtual server, and
+/// A chain's rules by the server addresses and ports that they require. A load balancer often has a rule for each virtual server, and
 /// the others cannot match that server's packets.
 /// </summary>
 internal sealed class ServerRules
 {
+    // A longer list is indexed as one range, because many rules may share it.
+    private const int MaxRanges = 16;
     private static readonly ConditionalWeakTable<Ruleset.Chain, ServerRules> ForRequests = [], ForReplies = [];
 
-    private readonly List<(Ruleset.Rule Rule, ClientList? Clients)> _rules;
+    private readonly List<ListedRule> _rules;
 
-    // Positions in _rules. Null: any address or port.
-    private readonly ILookup<(IPAddress? Address, int? Port), int> _positions;
+    // Positions in _rules. Rules without an address or without a port have indexes of their own.
+    private readonly List<(RangeIndex<int> ByAddress, RangeIndex<int> ByPort)> _indexes;
 
     // One server is probed once for each range of clients.
-    private ((IPAddress, int) Server, List<(Ruleset.Rule, ClientList?)> Rules) _last;
+    private ((UInt128, UInt128, bool, byte) Server, List<ListedRule> Rules) _last;
 
     private ServerRules(Ruleset.Chain chain, FirewallProbe probe)
     {
-        var (client, address, port) = probe.IsReply ? ("daddr", "saddr", "sport") : ("saddr", "daddr", "dport");
-        _rules = [.. new ClientLists(probe.Ruleset, client).Combine(chain.Rules.Where(rule => !rule.IsOurs))];
-        _positions = Enumerable.Range(0, _rules.Count).ToLookup(at =>
-            (AddressOf(Required(_rules[at].Rule, address, "ip", "ip6")), PortOf(Required(_rules[at].Rule, port, "tcp", "udp", "th"))));
+        _rules = [.. new RuleLists(probe.Ruleset, probe.IsReply).Read(chain.Rules.Where(rule => !rule.IsOurs))];
+        _indexes = [.. Enumerable.Range(0, _rules.Count).GroupBy(at => (_rules[at].Servers is null, _rules[at].Ports is null))
+            .Select(alike => (new RangeIndex<int>(alike, at => RangesOf(_rules[at].Servers)),
+                new RangeIndex<int>(alike, at => RangesOf(_rules[at].Ports))))];
     }
 
-    /// <summary>The operator's rules that may match a probe, in their order.</summary>
-    public static IEnumerable<(Ruleset.Rule Rule, ClientList? Clients)> For(Ruleset.Chain chain, FirewallProbe probe)
+    /// <summary>The operator's rules whose server addresses and ports match a probe, in their order.</summary>
+    public static List<ListedRule> For(Ruleset.Chain chain, FirewallProbe probe)
     {
         var (indexes, address, port) = probe.IsReply
             ? (ForReplies, probe.Packet.Source, probe.Packet.SourcePort)
             : (ForRequests, probe.Packet.Destination, probe.Packet.DestinationPort);
-        var index = indexes.GetValue(chain, one => new(one, probe));
-        (IPAddress?, int?)[] keys = [(null, null), (address, null), (null, port), (address, port)];
-        if (!index._last.Server.Equals((address, port)))
-            index._last = ((address, port), [.. keys.SelectMany(key => index._positions[key]).Order().Select(at => index._rules[at])]);
-        return index._last.Rules;
+        return indexes.GetValue(chain, one => new(one, probe)).For(probe.Packet, Prefixes.ToNumber(address), (uint)port);
     }
 
-    /// <summary>What a header field must equal before the rule does anything.</summary>
-    private static JsonElement? Required(Ruleset.Rule rule, string field, params string[] protocols) => (
-        from match in HeaderMatches(rule, field, protocols)
-        where match.Operator == "=="
-        let right = (JsonElement?)match.Value
-        select Member(right, "set") is { ValueKind: JsonValueKind.Array } set && set.GetArrayLength() == 1 ? set[0] : right)
-        .FirstOrDefault();
+    private List<ListedRule> For(FilteredPacket packet, UInt128 address, UInt128 port)
+    {
+        var server = (address, port, packet.IPv6, packet.Protocol);
+        if (_last.Server != server)
+            _last = (server, [.. _indexes
+                .SelectMany(index => Shorter(index.ByAddress.Overlapping((address, address)), index.ByPort.Overlapping((port, port))))
+                .Order().Select(at => _rules[at])
+                .Where(rule => rule.Servers?.Matches(packet, address) != false && rule.Ports?.Matches(packet, port) != false)]);
+        return _last.Rules;
+    }
 
-    private static IPAddress? AddressOf(JsonElement? value) => Member(value, "prefix") is not { } prefix ? Prefixes.ParseAddress($"{value}")
-        : AddressOf(Member(prefix, "addr")) is { } address && $"{Member(prefix, "len")}" == $"{Prefixes.Bits(address)}" ? address
-        : null;
+    private static IEnumerable<int> Shorter(IEnumerable<int> one, IEnumerable<int> other) =>
+        one.Skip(one.Zip(other).Count()).Any() ? other : one;
 
-    private static int? PortOf(JsonElement? value) =>
-        value is { ValueKind: JsonValueKind.Number } number && number.TryGetInt32(out var port) ? port : null;
+    private static List<(UInt128 First, UInt128 Last)> RangesOf(FieldList? list) => list switch
+    {
+        null or { IsNegated: true } => [(0, UInt128.MaxValue)],
+        { Values.All: { Count: > MaxRanges } all } => [(all[0].First, all[^1].Last)],
+        _ => list.Values.All,
+    };
 }

@@ -13,17 +13,18 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
     private readonly HashSet<string> _notedNetworks = [];
 
     // Each port is under its protocol and address, and under its protocol and AnyAddress.
-    private readonly Dictionary<(string Protocol, string Address), PortIndex<(SourceService Service, SourcePort Port)>> _own = (
+    private readonly Dictionary<(string Protocol, string Address), RangeIndex<(SourceService Service, SourcePort Port)>> _own = (
         from service in services
         from port in service.Ports.DistinctBy(port => $"{port}")
         where port.Published is not null
         from address in new[] { port.IsOnAllAddresses ? AllIPv4 : port.Address!, AnyAddress }
         group (service, port) by (port.Protocol, address)).ToDictionary(
-            same => same.Key, same => new PortIndex<(SourceService Service, SourcePort Port)>(same, one => one.Port.Published!.Value));
+            same => same.Key,
+            same => new RangeIndex<(SourceService Service, SourcePort Port)>(same, one => [one.Port.Published!.Value.Numbers]));
 
-    private readonly PortIndex<(Service Service, ServicePort Port)> _foreign = new(
+    private readonly RangeIndex<(Service Service, ServicePort Port)> _foreign = new(
         from service in foreign from port in service.Ports where port.Published != 0 select (service, port),
-        one => new PortRange(one.Port.Published, one.Port.Published + one.Port.Count - 1));
+        one => [new PortRange(one.Port.Published, one.Port.Published + one.Port.Count - 1).Numbers]);
 
     private readonly ILookup<(SourceService, PortRange?, string), string> _wildcards = (
         from service in services
@@ -71,7 +72,7 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
 
     private (Service Service, int Port)? Holder(SourcePort port) =>
         port.Published is { } range && PortSyntax.Mapping($"{port}", out _) is { } mapping
-        && _foreign.Overlapping(range).FirstOrDefault(used => mapping.Overlaps(used.Port)) is ({ } service, var held)
+        && _foreign.Overlapping(range.Numbers).FirstOrDefault(used => mapping.Overlaps(used.Port)) is ({ } service, var held)
             ? (service, Math.Max(held.Published, range.First))
             : null;
 
@@ -99,7 +100,7 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
             return $"network '{entry.Name}' has no IPv6";
         // Entries for one mapping in IPv4 and in IPv6 are no conflict, and neither are entries on two different addresses.
         string[] rivals = port.IsOnAllAddresses ? [AnyAddress] : [AllIPv4, port.Address!];
-        return rivals.SelectMany(address => _own.GetValueOrDefault((port.Protocol, address))?.Overlapping(published) ?? [])
+        return rivals.SelectMany(address => _own.GetValueOrDefault((port.Protocol, address))?.Overlapping(published.Numbers) ?? [])
             .Any(used => used.Service != service
                 || (used.Port.IsOnAllAddresses, used.Port.Published, used.Port.Target) != (port.IsOnAllAddresses, published, port.Target))
             ? $"another entry also publishes port {published}"

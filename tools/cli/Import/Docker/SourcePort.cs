@@ -30,14 +30,14 @@ internal readonly record struct PortRange(int First, int Last)
 {
     public int Count => Last - First + 1;
 
+    public (UInt128 First, UInt128 Last) Numbers => ((uint)First, (uint)Last);
+
     /// <returns>Null: neither <c>PORT</c> nor <c>FIRST-LAST</c>.</returns>
     public static PortRange? Parse(string? text) =>
         text?.Split('-') is { Length: <= 2 } ends && PortSyntax.Number(ends[0]) is { } first && PortSyntax.Number(ends[^1]) is { } last
         && first <= last ? new PortRange(first, last) : null;
 
     public bool Contains(int port) => First <= port && port <= Last;
-
-    public bool Overlaps(PortRange other) => First <= other.Last && other.First <= Last;
 
     public override string ToString() => Count == 1 ? Text.Number(First) : $"{Text.Number(First)}-{Text.Number(Last)}";
 }
