@@ -111,6 +111,8 @@ public sealed class HclTree
             return new TextNode(place, Heredoc(), IsQuoted: true);
         var isQuoted = _text[_at] == '"';
         var word = Word();
+        if (!isQuoted && word is ['0', ..] and { Length: <= 10 } && word.All(digit => digit is >= '0' and <= '7'))
+            word = Convert.ToInt32(word, 8).ToString(CultureInfo.InvariantCulture);
         return !isQuoted && word is ['0', 'x' or 'X', .. var digits]
             && uint.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number)
                 ? new TextNode(place, number.ToString(CultureInfo.InvariantCulture))

@@ -73,6 +73,9 @@ public sealed class JsonTree
                 return new MapNode(place, entries) { Keys = StringComparer.OrdinalIgnoreCase };
             case JsonTokenType.String:
                 return new TextNode(place, reader.GetString()!, IsQuoted: true);
+            // Go programs read 80.0 as 80.
+            case JsonTokenType.Number when reader.ValueSpan.EndsWith(".0"u8):
+                return new TextNode(place, Encoding.UTF8.GetString(reader.ValueSpan[..^2]));
             default:
                 return new TextNode(place, Encoding.UTF8.GetString(reader.ValueSpan));
         }

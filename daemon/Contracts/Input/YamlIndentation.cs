@@ -1,13 +1,10 @@
-using System.Text;
-using System.Text.RegularExpressions;
-
 namespace OverlayNet.Contracts.Input;
 
 /// <summary>
 /// YAML forbids tabs as indentation, but editors insert them. A file that is indented only with tabs has one meaning, and is converted. In
 /// any other file a tab may be valid, as in a block of text, so it is named only where it causes a problem.
 /// </summary>
-internal sealed partial class YamlIndentation
+internal sealed class YamlIndentation
 {
     // By line: the width of an indentation that has a tab.
     private readonly Dictionary<int, int> _tabbed = [];
@@ -16,8 +13,8 @@ internal sealed partial class YamlIndentation
 
     public YamlIndentation(string file, string text)
     {
+        (_file, Text) = (file, text);
         var lines = new TextLines(file, text, InputLimit.Items);
-        (_file, Text) = (file, IndentClosingLines(text));
         if (!text.Contains('\t', StringComparison.Ordinal))
             return;
         var (number, hasSpaces) = (0, false);
@@ -32,8 +29,7 @@ internal sealed partial class YamlIndentation
         }
         _isConverted = _tabbed.Count > 0 && !hasSpaces;
         if (_isConverted)
-            Text = IndentClosingLines(
-                string.Concat(lines.All().Select(line => $"{new string(' ', 2 * (line.Place.Column - 1))}{line.Text}\n")));
+            Text = string.Concat(lines.All().Select(line => $"{new string(' ', 2 * (line.Place.Column - 1))}{line.Text}\n"));
     }
 
     /// <summary>What to give to the parser.</summary>
@@ -48,28 +44,4 @@ internal sealed partial class YamlIndentation
         ? null
         : new Problem(new Place(_file, line, 1), "this line is indented with a tab, but other lines use spaces",
             "indent every line with spaces");
-
-    /// <summary>Compose accepts a closing bracket or quotation mark directly below its key. YAML wants it further to the right.</summary>
-    private static string IndentClosingLines(string text)
-    {
-        // Lines with at least this indentation are part of a block of text, where spaces count.
-        var (result, copied, block) = (default(StringBuilder), 0, int.MaxValue);
-        foreach (var range in text.AsSpan().Split('\n'))
-        {
-            var line = text.AsSpan(range).TrimStart(' ');
-            var indent = text.AsSpan(range).Length - line.Length;
-            if (line.IsWhiteSpace() || indent >= block)
-                continue;
-            block = !BlockHeader().IsMatch(line) ? int.MaxValue : line[0] is '|' or '>' ? 0 : indent + 1;
-            if (line.TrimEnd() is [']' or '}', ..] or ['"'])
-            {
-                (result ??= new()).Append(text.AsSpan(copied..range.Start)).Append(' ');
-                copied = range.Start.Value;
-            }
-        }
-        return result?.Append(text.AsSpan(copied)).ToString() ?? text;
-    }
-
-    [GeneratedRegex(@"[|>][-+0-9]{0,2}\s*(#|$)")]
-    private static partial Regex BlockHeader();
 }

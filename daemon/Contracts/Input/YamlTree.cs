@@ -22,10 +22,10 @@ public sealed class YamlTree
     private readonly Dictionary<string, FileNode?> _anchors = [];
     private int _values;
 
-    private YamlTree(string file, string text, InputBudget budget, List<Problem> problems, YamlOptions options)
+    private YamlTree(YamlIndentation indentation, string text, InputBudget budget, List<Problem> problems, YamlOptions options)
     {
-        (_indentation, _budget, _problems, _options) = (new YamlIndentation(file, text), budget, problems, options);
-        _scanner = new Scanner(new StringReader(_indentation.Text));
+        (_indentation, _budget, _problems, _options) = (indentation, budget, problems, options);
+        _scanner = new Scanner(new StringReader(text));
         _parser = new Parser(_scanner);
     }
 
@@ -33,20 +33,34 @@ public sealed class YamlTree
     /// <exception cref="InputException">The text exceeds a limit.</exception>
     public static List<FileNode> Read(string file, string text, InputBudget budget, List<Problem> problems, YamlOptions options = default)
     {
-        var (tree, documents) = (new YamlTree(file, text, budget, problems, options), new List<FileNode>());
+        var (indentation, known) = (new YamlIndentation(file, text), problems.Count);
+        var (documents, error) = new YamlTree(indentation, indentation.Text, budget, problems, options).Documents();
+        if (error is not null && LenientYaml.Rewrite(indentation.Text) is { } strict)
+        {
+            problems.RemoveRange(known, problems.Count - known);
+            (documents, error) = new YamlTree(indentation, strict, budget, problems, options).Documents();
+        }
+        if (error is not null)
+            problems.Add(error);
+        return documents;
+    }
+
+    private (List<FileNode> Documents, Problem? Error) Documents()
+    {
+        var documents = new List<FileNode>();
         try
         {
-            while (tree.Next() is not StreamEnd)
+            while (Next() is not StreamEnd)
             {
-                if (tree._parser.Current is DocumentStart)
-                    documents.Add(tree.Node(tree.Next(), 0));
+                if (_parser.Current is DocumentStart)
+                    documents.Add(Node(Next(), 0));
             }
+            return (documents, null);
         }
         catch (YamlException e)
         {
-            problems.Add(tree.Explain(e));
+            return (documents, Explain(e));
         }
-        return documents;
     }
 
     private ParsingEvent Next()

@@ -35,6 +35,7 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("configuration", "log:\n  level: info_")]
     [InlineData("swarm", "[\n_{}]")]
     [InlineData("consul-json", "{\n\"name\":_\"a\"}")]
+    [InlineData("consul-json", "{\"name\": \"a\",\n\"port_\": 80}")]
     [InlineData("keepalived", "a {\n__priority 5\n}")]
     public void A_non_breaking_space_is_named(string format, string text) =>
         Assert.Matches("input(:|, line )2:.*non-breaking space", Read(format, text.Replace('_', '\u00a0')).Messages);
@@ -97,6 +98,30 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("compose", "services:\n  a:\n    expose: [\n      80\n    ]\n    command: \"\n      run\n    \"\n  b: {}", "ports: [80]")]
     [InlineData("cluster", "networks:\n  a: {\n    mtu: 1400\n  }  # comment", "mtu: 1400")]
     [InlineData("cluster", "networks:\n  a:\n    labels:\n      k: |- # comment\n        {\n\n        }", @"{\n\n}")]
+    [InlineData("compose", "services:\n  a:\n    command: \"sh \\\"\n    x\n    \" # c\n    expose: [\n    80, # ]\n81\n]# c", "[80, 81]")]
+    [InlineData("compose", "services:\n  a:\n    command: [log, -, 'it''s]', -]\n    expose:\n    - \"80\"# c", "ports: [80]")]
+    [InlineData("cluster", "networks:\n  a:\n    labels:\n      k: |-\n        [\n        -]\n  b: {\n  mtu: 1400\n  }", @"[\n-]")]
+    [InlineData("consul-json", """{"name": "a", "port": 80.0}""", "ports: [80]")]
+    [InlineData("consul-hcl", """service { name = "a" port = 0120 }""", "ports: [80]")]
     public void Unusual_but_valid_syntax_is_read(string format, string text, string expected) =>
         Assert.Contains(expected, Accepted(format, text));
+
+    [Theory]
+    [InlineData("ab'cd", "ab'cd")]
+    [InlineData(@"ab\cd", @"ab\cd")]
+    [InlineData("'abcd'", "'abcd'")]
+    [InlineData("a}b{c", "a}b{c")]
+    [InlineData("\"a b\\c\"", @"a b\c")]
+    public void A_password_is_read_as_keepalived_reads_it(string written, string expected) => Assert.Equal(expected,
+        Tools.Files.ClusterFileTests.Read(Accepted("keepalived", "vrrp_instance a {\ninterface e\nvirtual_router_id 1\n" +
+            $"virtual_ipaddress {{ 10.0.0.1 }}\nauthentication {{\nauth_type PASS\nauth_pass {written}\n}}\n}}"))
+            .Objects[0].Wanted.Vip!.AuthPass);
+
+    [Theory]
+    [InlineData("compose", "services:\n  a: {Ports: [80]}", "'Ports'")]
+    [InlineData("consul-hcl", "service { name = \"a\"\nprot = 80 }", "'prot'")]
+    [InlineData("consul-hcl", "service { name = \"a\" port = 80 }\nservice { name = \"a\" port = 81 }", "the ID 'a'")]
+    [InlineData("consul-json", "\n[]", "JSON value")]
+    public void What_the_files_own_program_would_not_use_is_named(string format, string text, string expected) =>
+        Assert.Matches($"input:2:.*{expected}", Read(format, text).Messages);
 }

@@ -103,6 +103,7 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
 
     private void Name(MapEntry entry)
     {
+        InputLimit.ValueBytes.Check(entry.Place, (entry.Value as TextNode)?.Text.Length ?? 0);
         if (entry.Value is TextNode { IsNothing: false } given)
             Names.Add(given.Text);
         if (entry.Value is not TextNode { IsNothing: false, Text: var name })

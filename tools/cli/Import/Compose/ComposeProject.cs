@@ -43,7 +43,7 @@ internal sealed record ComposeProject(string Name, IReadOnlyList<string> Profile
         paths = [.. paths.SelectMany(FilesOf)];
         var directory = Path.TrimEndingDirectorySeparator(
             Path.GetFullPath(options.Directory ?? Path.GetDirectoryName(Path.GetFullPath(paths[0]))!));
-        if (envFiles.Count == 0)
+        if (envFiles.Count == 0 && problems.Count == 0)
             variables = DotEnv.Read([], directory, variables, notes.Input, problems);
 
         var reader = new ComposeFiles(notes, problems);

@@ -58,6 +58,13 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
 
     private FileNode SubstituteQuietly(FileNode node) => variables.Quiet.In(node);
 
+    private FileNode ReadField(Shape shape, MapEntry entry)
+    {
+        if (entry.Key.Any(char.IsUpper))
+            problems.Add(new Problem(entry.Place, $"Compose does not accept the key '{entry.Key}'", "write it in lower case"));
+        return Read(shape, entry.Value, $"'{entry.Key}'");
+    }
+
     private FileNode Read(Shape shape, FileNode node, string what)
     {
         // Compose does not look for further tags inside a value that has '!override'.
@@ -104,11 +111,11 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
     private static Shape Fields(string scalars, params (string Key, Shape Shape)[] others)
     {
         var shapes = scalars.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(key => (Key: key, Shape: Scalar)).Concat(others)
-            .ToDictionary(field => field.Key, field => field.Shape);
+            .ToDictionary(field => field.Key, field => field.Shape, StringComparer.OrdinalIgnoreCase);
         return (schema, node) => node is not MapNode map ? null : map with
         {
             Entries = [.. map.Entries.Where(entry => shapes.ContainsKey(entry.Key))
-                .Select(entry => entry with { Value = schema.Read(shapes[entry.Key], entry.Value, $"'{entry.Key}'") })],
+                .Select(entry => entry with { Value = schema.ReadField(shapes[entry.Key], entry) })],
         };
     }
 }

@@ -20,6 +20,12 @@ internal sealed class ConsulImport(Imported into, string? network)
         ("token", "OverlayNet has no ACLs"), ("ports", "create a service for each named port"),
     ];
 
+    private static readonly HashSet<string> KnownKeys =
+    [
+        "name", "id", "kind", "address", "port", "tags", "meta", "weights", "check", "checks", "enabletagoverride", "namespace",
+        "partition", "locality", .. NotImported.Select(one => one.Key),
+    ];
+
     private readonly ImportedNames _names = new("service", into, keepUnderscores: true);
     private readonly List<Instance> _instances = [];
     private readonly List<(string? Host, MapNode Check)> _separateChecks = [];
@@ -29,7 +35,8 @@ internal sealed class ConsulImport(Imported into, string? network)
     public void Read(string file, string text, string? host, List<Problem> problems)
     {
         IEnumerable<FileNode?> trees =
-            text.AsSpan().TrimStart() is ['{', ..] ? JsonTree.Read(file, text, problems) : new[] { HclTree.Read(file, text, problems) };
+            text.AsSpan().TrimStart() is ['{' or '[', ..] ? JsonTree.Read(file, text, problems)
+            : new[] { HclTree.Read(file, text, problems) };
         foreach (var tree in trees.OfType<FileNode>())
         {
             if (tree is MapNode map)
@@ -67,6 +74,9 @@ internal sealed class ConsulImport(Imported into, string? network)
         var byId = _instances.ToLookup(one => (one.Host, (string?)one.Id));
         // Without their addresses, hosts are told apart only by their directories.
         var byDirectory = _instances.ToLookup(one => (one.Host, (string?)one.Id, Path.GetDirectoryName(one.Definition.Place.File)));
+        foreach (var twin in byId.Where(same => same.Key.Host is not null).SelectMany(same => same.Skip(1)))
+            into.Note(twin.Definition.Place, $"another service of this host has the ID '{twin.Id}', and Consul registers only the last one",
+                "remove the definition that is not in use, and import again");
         foreach (var (host, check) in _separateChecks)
         {
             var beside = byDirectory[(host, Text(check, "serviceid"), Path.GetDirectoryName(check.Place.File))];
@@ -99,6 +109,8 @@ internal sealed class ConsulImport(Imported into, string? network)
                 "clients connect directly to backends, without a proxy");
             return;
         }
+        foreach (var (place, key, _) in definition.Entries.Where(entry => !KnownKeys.Contains(Bare(entry.Key))))
+            into.Note(place, $"a Consul service has no setting '{key}', so it is not imported", "check the file with 'consul validate'");
         foreach (var (key, instead) in NotImported.Where(one => Find(definition, one.Key) is not null))
             into.Note(Find(definition, key)!.Place, $"setting '{key}' of service '{name}' is not imported", instead);
         foreach (var (place, key, _) in List(definition, "meta").OfType<MapNode>().SelectMany(meta => meta.Entries)

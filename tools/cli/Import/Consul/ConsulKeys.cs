@@ -15,5 +15,5 @@ internal static class ConsulKeys
     public static IEnumerable<FileNode> List(MapNode map, params string[] keys) => keys.SelectMany(key =>
         map.Entries.Where(entry => Bare(entry.Key) == key).SelectMany(entry => entry.Value is ListNode list ? list.Items : [entry.Value]));
 
-    private static string Bare(string key) => key.Replace("_", "", StringComparison.Ordinal).ToLowerInvariant();
+    public static string Bare(string key) => key.Replace("_", "", StringComparison.Ordinal).ToLowerInvariant();
 }

@@ -67,7 +67,8 @@ internal sealed class KeepalivedImport(Imported into)
             var instance = router.First;
             if ((instance.Vrid, instance.Interface, instance.IsIPv6) is var key && !byVrid.TryAdd(key, instance.Name))
                 into.Note(instance.Place, $"instances '{byVrid[key]}' and '{instance.Name}' have the same VRID on {instance.Interface}",
-                    "list the addresses of both in one floating VIP, or change one VRID");
+                    byVrid[key] == instance.Name ? "if this file is a leftover copy, move it away and import again"
+                        : "list the addresses of both in one floating VIP, or change one VRID");
             var name = names.Add(instance.Place, instance.Name, names.Has(instance.Name) ? Text.Number(index + 1) : "");
             foreach (var other in router.Hosts.Where(host => host.Name != instance.Name))
                 into.Rename(other.Place, $"'{other.Name}'", name, $"it has the VRID and an address of '{instance.Name}'");

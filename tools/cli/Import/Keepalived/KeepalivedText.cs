@@ -206,50 +206,6 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
         return line;
     }
 
-    /// <summary>Words between blanks; quotation marks keep blanks and go, and so does the backslash before a letter.</summary>
-    public static List<string> Words(string line)
-    {
-        var words = new List<string>();
-        var word = new StringBuilder();
-        var (quote, isWord, hasDollar) = ('\0', false, false);
-        for (var at = 0; at < line.Length; at++)
-        {
-            var c = line[at];
-            if (c == '\\' && at + 1 < line.Length)
-                Put(line[++at]);
-            else if (quote != '\0' && c == quote)
-                quote = '\0';
-            else if (quote == '\0' && c is '"' or '\'')
-                (quote, isWord) = (c, true);
-            else if (quote == '\0' && char.IsWhiteSpace(c))
-                End();
-            // A brace is a word of its own, unless it belongs to a parameter that nobody has defined.
-            else if (quote == '\0' && c is '{' or '}' && !hasDollar)
-            {
-                End();
-                words.Add(c.ToString());
-            }
-            else
-                Put(c);
-        }
-        End();
-        return words;
-
-        void Put(char letter)
-        {
-            word.Append(letter);
-            (isWord, hasDollar) = (true, hasDollar || letter == '$');
-        }
-
-        void End()
-        {
-            if (isWord)
-                words.Add(word.ToString());
-            word.Clear();
-            (isWord, hasDollar) = (false, false);
-        }
-    }
-
     [GeneratedRegex(@"^include[rmwba]?\s+(.+)$")]
     private static partial Regex Include();
 

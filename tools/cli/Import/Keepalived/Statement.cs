@@ -31,10 +31,9 @@ internal sealed class Statement(Place place, IReadOnlyList<string> words, List<S
     public string? Value => Words.Count > 1 ? Words[1] : null;
 
     /// <summary>Its words with all of keepalived's escapes, as commands need them; null: a quote is not closed.</summary>
-    public IReadOnlyList<string>? QuotedWords => field ??= WholeLine is null ? Words : CommandSyntax.Split(WholeLine);
+    public IReadOnlyList<string>? QuotedWords => field ??= CommandSyntax.Split(Source);
 
-    /// <summary>Null: it shares its line with braces.</summary>
-    private string? WholeLine { get; init; }
+    private string Source { get; init; } = "";
 
     /// <summary>A converter has imported or reported it.</summary>
     public bool IsRead { get; private set; }
@@ -99,19 +98,10 @@ internal sealed class Statement(Place place, IReadOnlyList<string> words, List<S
         var open = new Stack<Statement>([top]);
         foreach (var line in lines)
         {
-            var (all, words) = (KeepalivedText.Words(line.Text), new List<string>());
-            void End()
+            foreach (var part in LineSyntax.Parts(line.Text).Where(part => part.Length > 0))
             {
-                var whole = words.Count == all.Count ? line.Text : null;
-                if (words.Count > 0 && open.Peek().Block is var siblings)
-                    siblings.Add(new Statement(line.Place, [.. words], []) { WholeLine = whole, Position = siblings.Count });
-                words.Clear();
-            }
-            foreach (var word in all)
-            {
-                if (word == "{")
+                if (part == "{")
                 {
-                    End();
                     InputLimit.Depth.Check(line.Place, open.Count);
                     // The brace may stand in a line of its own.
                     if (open.Peek().Block is [.., var last])
@@ -119,9 +109,8 @@ internal sealed class Statement(Place place, IReadOnlyList<string> words, List<S
                     else
                         problems.Add(new Problem(line.Place, "this '{' has no keyword before it", "add the block's keyword"));
                 }
-                else if (word == "}")
+                else if (part == "}")
                 {
-                    End();
                     if (open.Count > 1)
                         open.Pop();
                     else
@@ -130,10 +119,10 @@ internal sealed class Statement(Place place, IReadOnlyList<string> words, List<S
                 }
                 else
                 {
-                    words.Add(word);
+                    var siblings = open.Peek().Block;
+                    siblings.Add(new Statement(line.Place, LineSyntax.Words(part), []) { Source = part, Position = siblings.Count });
                 }
             }
-            End();
         }
         while (open.Count > 1)
             problems.Add(new Problem(open.Peek().Place, $"'{open.Pop().Keyword}' is never closed", "add the missing '}'"));
