@@ -115,7 +115,10 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
         {
             var heard = Math.Max(Last(node.Id)?.At ?? 0, _listeningSince);
             var silence = time.GetElapsedTime(heard, now);
-            if (silence >= timeout)
+            // A node that has just joined has its whole time for the first heartbeat.
+            var isNew = Last(node.Id) is null
+                && Math.Abs(time.GetUtcNow().ToUnixTimeMilliseconds() - node.RoleSinceUnixMs) < timeout.TotalMilliseconds;
+            if (silence >= timeout && !isNew)
                 silent.Add((node, silence));
         }
         return silent;

@@ -65,4 +65,16 @@ public sealed class NodeLivenessTests
             liveness.Silent(Nodes);
         }
     }
+
+    [Fact]
+    public void A_node_that_joins_later_has_the_whole_timeout()
+    {
+        var liveness = new NodeLiveness(_time, TimeSpan.FromSeconds(30));
+        var node = RegistryFixture.Node(2) with { RoleSinceUnixMs = _time.GetUtcNow().AddSeconds(40).ToUnixTimeMilliseconds() };
+        for (var second = 1; second <= 70; second++)
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            Assert.Equal(second == 70 ? 1 : 0, liveness.Silent(second < 40 ? [] : [node]).Count);
+        }
+    }
 }
