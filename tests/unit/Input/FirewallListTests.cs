@@ -68,6 +68,13 @@ public sealed class FirewallListTests
             .Replace("PORT", "{'payload': {'protocol': 'tcp', 'field': 'dport'}}").Replace('\'', '"'));
     });
 
+    [Fact]
+    public void Chains_for_other_servers_add_no_work() => AssertConstant(count => HostFirewall.Parse("host",
+    [
+        ("rules", "*filter\n:INPUT DROP\n" + string.Concat(Enumerable.Range(0, count).Select(Address).Append("203.0.113.1").Select(
+            (one, n) => $":t{n} -\n-A INPUT -j t{n}\n-A t{n} -s 192.0.2.0/24 -d {one} -j ACCEPT\n-A t{n} -j RETURN\n")) + "COMMIT"),
+    ], [])[0].Ruleset);
+
     private static string Address(int n) => $"10.{n / 250}.{n % 250}.8";
 
     private static void AssertConstant(Func<int, Ruleset> rulesOf, string? expected = "192.0.2.0/24")

@@ -28,6 +28,11 @@ internal sealed class RuleLists(Ruleset ruleset, bool isReply)
         return runs.SelectMany(run => run.Count < MinRules ? run : run.GroupBy(ShapeOf).SelectMany(Join));
     }
 
+    /// <returns>Null: the rule does something else than jump to a chain.</returns>
+    public static string? JumpTarget(Ruleset.Rule rule) => rule.Statements.SkipWhile(IsPassive).SequenceEqual(["jump"])
+        ? $"{Member(Member(rule.Expressions.EnumerateArray().Last(), "jump"), "target")}"
+        : null;
+
     private static bool IsPassive(string statement) => statement is "match" or "counter" or "log" or "limit";
 
     private static string? VerdictOf(Ruleset.Rule rule) => rule.Statements.SkipWhile(IsPassive).ToList() switch
