@@ -4,8 +4,8 @@ using System.Text.RegularExpressions;
 namespace OverlayNet.Contracts.Input;
 
 /// <summary>
-/// Compose's YAML parser accepts more than the specification: any indentation inside brackets and quotes, a comment directly after them,
-/// and a plain <c>-</c> in brackets. This inserts the spaces and quotes that a strict parser needs. Line numbers stay the same.
+/// Compose's YAML parser accepts more than YamlDotNet: any indentation inside brackets and quotes, a comment without a space before it,
+/// a plain <c>-</c> in brackets, the escape <c>\'</c>, and blank lines with any whitespace. This rewrites them, and keeps the line numbers.
 /// </summary>
 internal sealed partial class LenientYaml(string text)
 {
@@ -16,7 +16,7 @@ internal sealed partial class LenientYaml(string text)
     // The column of the last key or list dash.
     private int _parent = -1;
 
-    /// <returns>Null: there is nothing to insert, or a bracket or quote is not closed.</returns>
+    /// <returns>Null: there is nothing to rewrite, or a bracket or quote is not closed.</returns>
     public static string? Rewrite(string text) => new LenientYaml(text + '\n').Read();
 
     private string? Read()
@@ -25,7 +25,9 @@ internal sealed partial class LenientYaml(string text)
         {
             var rest = text.AsSpan(_at);
             var column = _at - _lineStart;
-            if (rest[0] is ' ' or '\t')
+            if (column == 0 && rest.TrimStart(" \t") is ['\n' or '#', ..] blank && rest[..^blank.Length].Contains('\t'))
+                Remove(rest.Length - blank.Length);
+            else if (rest[0] is ' ' or '\t')
                 _at++;
             else if (rest[0] is '\n' or '#' || (column == 0 && rest is ['-', '-', '-', ..] or ['.', '.', '.', ..] or ['%', ..]))
                 NextLine();
@@ -52,12 +54,16 @@ internal sealed partial class LenientYaml(string text)
         var end = PlainEnd().Match(text, _at).Index;
         if (text[end] == ':')
         {
+            Insert(end, text[_at] == '*' ? " " : "");
             (_parent, _at) = (column, end + 1);
             return;
         }
-        do
+        var isBlock = text[_at] is '|' or '>';
+        Insert(_at, isBlock && column == _parent ? " " : "");
+        for (NextLine(); isBlock && _at < text.Length && text[_at + Indentation()] == '\n'; NextLine())
+            Remove(Indentation());
+        while (_at < text.Length && Indentation() is var width && (width > _parent || text[_at + width] == '\n'))
             NextLine();
-        while (_at < text.Length && Indentation() is var width && (width > _parent || text[_at + width] == '\n'));
     }
 
     /// <summary>Reads a value in brackets or quotes.</summary>
@@ -74,6 +80,11 @@ internal sealed partial class LenientYaml(string text)
             {
                 _lineStart = _at;
                 Insert(_at, new string(' ', Math.Max(0, _parent + 1 - Indentation())));
+            }
+            else if ((quote, letter, text[_at]) is ('"', '\\', '\''))
+            {
+                _at--;
+                Remove(1);
             }
             else if ((quote, letter, text[_at]) is ('"', '\\', not '\n') or ('\'', '\'', '\''))
                 _at++;
@@ -105,6 +116,7 @@ internal sealed partial class LenientYaml(string text)
                 Insert(_at - 1, "'");
                 Insert(_at, "'");
             }
+            Insert(_at, letter is '[' or '{' or ',' && text[_at] == '#' ? " " : "");
             // Inside a word, a colon is an ordinary character.
             previous = letter == ':' && previous != ']' && !char.IsWhiteSpace(text[_at]) ? '_' : letter;
         }
@@ -113,6 +125,14 @@ internal sealed partial class LenientYaml(string text)
     private int Indentation() => text.AsSpan(_at).IndexOfAnyExcept(' ');
 
     private void NextLine() => _at = _lineStart = text.IndexOf('\n', _at) + 1;
+
+    private void Remove(int count)
+    {
+        if (count == 0)
+            return;
+        _result.Append(text.AsSpan(_copied.._at));
+        _copied = _at += count;
+    }
 
     private void Insert(int position, string addition)
     {

@@ -1,3 +1,5 @@
+using OverlayNet.Tools.Import;
+using OverlayNet.Tools.Import.Keepalived;
 using OverlayNet.UnitTests.Tools.Files;
 
 namespace OverlayNet.UnitTests.Input;
@@ -34,6 +36,22 @@ public sealed class ImportedNameTests : ReaderFixture
     [Fact]
     public void A_valid_name_stays_with_its_floating_VIP() => Assert.Equal(["vi-1-2", "vi-1"], NamesIn(Accepted("keepalived", Each(2, n =>
         $"vrrp_instance {(n == 1 ? "VI_1" : "vi-1")} {{\ninterface e\nvirtual_router_id {n}\nvirtual_ipaddress {{ 10.0.0.{n} }}\n}}\n"))));
+
+    [Fact]
+    public void Sync_groups_of_several_hosts_are_one_only_if_they_share_an_instance()
+    {
+        var into = new Imported();
+        var import = new KeepalivedImport(into);
+        foreach (var (host, group, vrid) in new[] { ("web1", "g", 1), ("web2", "other", 1), ("db1", "g", 2) })
+            import.Read(host, host, $"vrrp_sync_group {group} {{ group {{ v{vrid} }} }}\nvrrp_instance v{vrid} {{\ninterface e\n" +
+                $"virtual_router_id {vrid}\nvirtual_ipaddress {{ 10.0.0.{vrid} }}\n}}", []);
+
+        import.Finish(null);
+
+        Assert.Equal(["g", "g-2"], into.Objects.Select(vip => vip.Settings.Single(one => one.Key == "sync-group").Text));
+        Assert.Equal(["db1=100"], into.Objects[1].Settings.Single(one => one.Key == "priorities").Several!);
+        Assert.Equal(["'other' is named 'g'", "'g' is named 'g-2'"], into.Renamed.Select(note => note.Message.Split(',')[0]));
+    }
 
     [Fact]
     public void A_numbered_name_still_fits_a_DNS_label() =>

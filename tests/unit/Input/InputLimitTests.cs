@@ -141,4 +141,8 @@ public sealed class InputLimitTests : ReaderFixture
     public void An_import_notes_more_backends_than_apply_takes(string format, string head, string item, string tail) =>
         Assert.Contains("input:1:", Read(format, head + Each(257, n => item.Replace("#", $"{n}")) + tail).Messages.Split('\n')
             .Single(line => line.Contains("the limit of 256 external backends")));
+
+    [Fact]
+    public void A_firewall_in_JSON_has_the_same_limits() =>
+        AssertRefused("iptables", "{\"nftables\":\n" + new string('[', 200), 2, "the limit of 64 levels");
 }

@@ -103,6 +103,10 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("cluster", "networks:\n  a:\n    labels:\n      k: |-\n        [\n        -]\n  b: {\n  mtu: 1400\n  }", @"[\n-]")]
     [InlineData("consul-json", """{"name": "a", "port": 80.0}""", "ports: [80]")]
     [InlineData("consul-hcl", """service { name = "a" port = 0120 }""", "ports: [80]")]
+    [InlineData("cluster", "networks:\n  a:\n    labels:\n      k: |-\n        \n        a\n      l: >\n         \n    mtu: 1400", @"\na")]
+    [InlineData("compose", "services:\n  a:\n    command:\n    |\n      a\n# c\n\t\n    expose: [80,#c\n      81]", "[80, 81]")]
+    [InlineData("cluster", "x-k: &k k\nnetworks:\n  a:\n    labels:\n      *k: \"it\\'s\"", "it's")]
+    [InlineData("consul-json", """{"name": "a", "kind": "typical", "port": 80, "meta": {"k": null, "l": "v"}}""", "meta=k=,")]
     public void Unusual_but_valid_syntax_is_read(string format, string text, string expected) =>
         Assert.Contains(expected, Accepted(format, text));
 
@@ -122,6 +126,7 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("consul-hcl", "service { name = \"a\"\nprot = 80 }", "'prot'")]
     [InlineData("consul-hcl", "service { name = \"a\" port = 80 }\nservice { name = \"a\" port = 81 }", "the ID 'a'")]
     [InlineData("consul-json", "\n[]", "JSON value")]
+    [InlineData("keepalived", "virtual_server 10.0.0.1 80 {\nreal_server 10.0.0.010 80\n}", "not an IP address")]
     public void What_the_files_own_program_would_not_use_is_named(string format, string text, string expected) =>
         Assert.Matches($"input:2:.*{expected}", Read(format, text).Messages);
 }

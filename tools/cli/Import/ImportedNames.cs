@@ -8,17 +8,13 @@ namespace OverlayNet.Tools.Import;
 internal sealed class ImportedNames(string kind, Imported into, bool keepUnderscores = false)
 {
     private const int MaxStem = 60, MaxLabel = 63;
-    private readonly Dictionary<string, string> _byOriginal = [];
-    private readonly HashSet<string> _taken = [];
+    private readonly HashSet<string> _taken = [], _originals = [];
     private readonly Dictionary<string, int> _lastNumbers = [];
 
     /// <summary>Names that no other may be changed to.</summary>
     public HashSet<string> Reserved { get; } = [];
 
-    public bool Has(string original) => _byOriginal.ContainsKey(original);
-
-    /// <summary>The same label for each use of a name.</summary>
-    public string Of(Place place, string original) => _byOriginal.GetValueOrDefault(original) ?? Add(place, original);
+    public bool Has(string original) => _originals.Contains(original);
 
     /// <summary>A new label, even if another object has the same name.</summary>
     /// <param name="place">Null: the import made the name up, so there is no change to report.</param>
@@ -44,7 +40,7 @@ internal sealed class ImportedNames(string kind, Imported into, bool keepUndersc
                 : $"a name must be a lower-case DNS label of at most {MaxStem} characters";
             into.Rename(place, $"'{original}'", label, reason);
         }
-        _byOriginal.TryAdd(original, label);
+        _originals.Add(original);
         return label;
     }
 }

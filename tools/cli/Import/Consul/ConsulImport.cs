@@ -103,7 +103,7 @@ internal sealed class ConsulImport(Imported into, string? network)
             into.Note(definition.Place, "this service has no name", "add a name, and import again");
             return;
         }
-        if (Text(definition, "kind") is { } kind)
+        if (Text(definition, "kind") is { } kind and not "typical")
         {
             into.Note(definition.Place, $"'{name}' is a {kind}, which is part of Consul's service mesh and is not imported",
                 "clients connect directly to backends, without a proxy");
@@ -202,7 +202,7 @@ internal sealed class ConsulImport(Imported into, string? network)
         List<string> Tags, List<ImportedCheck> Checks)
     {
         public IEnumerable<(string Key, string Value)> Meta => List(Definition, "meta").OfType<MapNode>().SelectMany(meta => meta.Entries)
-            .Select(entry => (ConsulLabels.MetaKey(entry.Key), (entry.Value as TextNode)?.Text ?? ""));
+            .Select(entry => (ConsulLabels.MetaKey(entry.Key), entry.Value is TextNode { IsNothing: false } value ? value.Text : ""));
 
         public bool HasOnly(ImportedCheck? check) => check is not null && Checks is [var only] && only.Words.SequenceEqual(check.Words);
 

@@ -42,6 +42,8 @@ internal sealed record HostFirewall(string Node, Ruleset Ruleset, string? Listin
 
     private static Ruleset? ParseJson(string file, string text, List<Problem> problems)
     {
+        // Only for the limits. The ruleset keeps nft's JSON as it is.
+        JsonTree.Read(file, text, []);
         try
         {
             return Ruleset.Parse(text);

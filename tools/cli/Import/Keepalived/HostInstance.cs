@@ -199,14 +199,14 @@ internal sealed class HostInstance
         }
         if (_instance.Last("unicast_src_ip", "mcast_src_ip") is not { } source)
             return;
-        Source = IPAddress.TryParse(source.Value?.Split('/')[0], out var address) ? address : null;
+        Source = LineSyntax.IsAddress(source.Value?.Split('/')[0], out var address) ? address : null;
         _into.Note(source.Place, $"'{source.Keyword}' is not imported: {Node} advertises from its own address on {Interface}",
             $"if that is not {source.Value}, change the peer lists of the hosts that still run keepalived");
     }
 
     private IPAddress? AddressOf(Statement line)
     {
-        if (!IPAddress.TryParse(line.Keyword.Split('/')[0], out var address))
+        if (!LineSyntax.IsAddress(line.Keyword.Split('/')[0], out var address))
             _into.Note(line.Place, $"'{line.Keyword}' is not an IP address", "correct the address, and import again");
         return address;
     }

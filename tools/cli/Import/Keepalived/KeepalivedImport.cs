@@ -58,10 +58,9 @@ internal sealed class KeepalivedImport(Imported into)
 
     private void AddVips()
     {
-        var (names, groupNames) = (new ImportedNames("vip", into), new ImportedNames("group", into));
+        var names = new ImportedNames("vip", into);
         names.Reserved.UnionWith(_routers.Select(router => router.First.Name));
-        groupNames.Reserved.UnionWith(_routers.Select(router => router.Group).OfType<string>());
-        var (groups, byVrid) = (_routers.ToLookup(router => router.Group), new Dictionary<(string, string, bool), string>());
+        var (groups, byVrid) = (SyncGroups.Of(_routers, into), new Dictionary<(string, string, bool), string>());
         foreach (var (index, router) in _routers.Index())
         {
             var instance = router.First;
@@ -72,7 +71,8 @@ internal sealed class KeepalivedImport(Imported into)
             var name = names.Add(instance.Place, instance.Name, names.Has(instance.Name) ? Text.Number(index + 1) : "");
             foreach (var other in router.Hosts.Where(host => host.Name != instance.Name))
                 into.Rename(other.Place, $"'{other.Name}'", name, $"it has the VRID and an address of '{instance.Name}'");
-            into.Add("vips", name, router.Settings(router.Group is null ? router : groups[router.Group].First(), groupNames));
+            into.Add("vips", name,
+                groups.TryGetValue(router, out var group) ? router.Settings(group.Leader, group.Name) : router.Settings(router, null));
         }
     }
 

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
 using System.Text.RegularExpressions;
 
 namespace OverlayNet.Tools.Import.Keepalived;
@@ -37,6 +39,10 @@ internal static partial class LineSyntax
             words.Add(statement.AsSpan(word.Index, word.Length).Trim('"').ToString());
         return words;
     }
+
+    /// <summary>Like inet_pton(3), it refuses short IPv4 addresses, and leading zeros, which .NET takes for octal.</summary>
+    public static bool IsAddress(string? text, [NotNullWhen(true)] out IPAddress? address) =>
+        IPAddress.TryParse(text, out address) && (text.Contains(':') || address.ToString() == text);
 
     [GeneratedRegex(@"^(auth_pass|path|regex)\s")]
     private static partial Regex TakesFreeText();

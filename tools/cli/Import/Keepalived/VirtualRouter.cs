@@ -47,7 +47,7 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
     }
 
     /// <param name="leader">The first member of its sync group, whose priorities and preemption all members share; else itself.</param>
-    public IEnumerable<Setting?> Settings(VirtualRouter leader, ImportedNames groups)
+    public IEnumerable<Setting?> Settings(VirtualRouter leader, string? group)
     {
         NoteDifferences(leader);
         var tracks = PerNode(host => host.Tracks, (track, node) => track with { Node = node });
@@ -69,7 +69,7 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
             Imported.Switch("no-accept", _hosts.Exists(host => host.DropsPackets)),
             .. leader.Preferred.Preemption,
             Imported.Switch("unicast", _hosts.Exists(host => host.Peers.Count > 0)),
-            Imported.One("sync-group", Group is null ? null : groups.Of(leader.First.Place, Group)),
+            Imported.One("sync-group", group),
             Imported.One("script-user", user),
             Imported.Several("tracks", tracks.Select(track => (user is null ? track : track with { User = null }).Spec())),
             Imported.Several("notify-scripts", scripts.Select(script => (user is null ? script : script with { User = null }).Spec())),

@@ -173,7 +173,7 @@ internal sealed class VirtualServers(Imported into, string? network)
         foreach (var backend in backends)
         {
             var method = (backend.Last("lb_kind", "lvs_method") ?? server.Last("lb_kind", "lvs_method"))?.Value ?? "NAT";
-            if (method.Equals("NAT", StringComparison.OrdinalIgnoreCase) && IPAddress.TryParse(backend.Value, out var address))
+            if (method.Equals("NAT", StringComparison.OrdinalIgnoreCase) && LineSyntax.IsAddress(backend.Value, out var address))
                 yield return new IPEndPoint(address, ushort.TryParse(backend.Words.ElementAtOrDefault(2), out var port) ? port : 0);
         }
     }
@@ -187,7 +187,7 @@ internal sealed class VirtualServers(Imported into, string? network)
 
     private string? Backend(Statement server)
     {
-        if (!IPAddress.TryParse(server.Value, out var address))
+        if (!LineSyntax.IsAddress(server.Value, out var address))
         {
             into.Note(server.Place, $"'{server.Value}' is not an IP address", "correct the address, and import again");
             return null;
@@ -222,7 +222,7 @@ internal sealed class VirtualServers(Imported into, string? network)
         if (IPNetwork.TryParse(text, out var prefix))
             return Between(place, prefix.BaseAddress, Prefixes.At(prefix, Prefixes.LastOffset(prefix)));
         var ends = text.Split('-', 2);
-        if (!IPAddress.TryParse(ends[0], out var first))
+        if (!LineSyntax.IsAddress(ends[0], out var first))
             return [];
         if (ends.Length == 1)
             return Between(place, first, first);
