@@ -11,8 +11,10 @@ internal readonly record struct AddressEntry(string? Owner, long FreedAtUnixMs, 
 /// <summary>What is known of a network's addresses: the index keys as of a revision, and what is being written just now.</summary>
 internal sealed class AddressTable
 {
+    private Dictionary<IPAddress, AddressEntry> _entries = [];
+
     /// <summary>Taken or freed addresses; absent: free since long.</summary>
-    public Dictionary<IPAddress, AddressEntry> Entries { get; private init; } = [];
+    public IReadOnlyDictionary<IPAddress, AddressEntry> Entries => _entries;
 
     /// <summary>
     /// Chosen by requests of this process that are on their way to the store. Only spares them from choosing the same address
@@ -27,7 +29,23 @@ internal sealed class AddressTable
     public IPAddress? Last4 { get; set; }
     public IPAddress? Last6 { get; set; }
 
-    public AddressTable Copy() => new() { Entries = new(Entries), Pending = new(Pending), Last4 = Last4, Last6 = Last6 };
+    /// <param name="entry">Null: its key was deleted.</param>
+    public void Set(IPAddress address, AddressEntry? entry)
+    {
+        Full.Clear();
+        if (entry is null)
+            _entries.Remove(address);
+        else
+            _entries[address] = entry.Value;
+    }
+
+    public void Clear()
+    {
+        Full.Clear();
+        _entries.Clear();
+    }
+
+    public AddressTable Copy() => new() { _entries = new(_entries), Pending = new(Pending), Last4 = Last4, Last6 = Last6 };
 }
 
 /// <summary>

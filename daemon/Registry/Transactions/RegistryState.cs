@@ -106,10 +106,7 @@ internal sealed class RegistryState
         _gone.Clear();
         _removedNames.Clear();
         foreach (var table in _addresses.Values)
-        {
-            table.Entries.Clear();
-            table.Full.Clear();
-        }
+            table.Clear();
         (LastVni, UnavailableSubnets) = (0, 0);
         VipAddresses.Clear();
         (Recovery, Timelines, Converted) = (new(), new(identity.Incarnation, []), null);
@@ -245,15 +242,14 @@ internal sealed class RegistryState
         var networkId = rest[..slash].ToString();
         var address = new IPAddress(Convert.FromHexString(rest[(slash + 1)..]));
         var table = Addresses(networkId);
-        table.Full.Clear();
         if (change.Value is null)
         {
-            table.Entries.Remove(address);
+            table.Set(address, null);
             if (table.Entries.Count == 0 && table.Pending.Count == 0 && Key(Kinds.Network.Key(networkId)).Mod == 0)
                 _addresses.Remove(networkId);
             return;
         }
-        table.Entries[address] = AddressValue.Read(change.Value);
+        table.Set(address, AddressValue.Read(change.Value));
     }
 
     private void IndexAllocation(KeyChange change)

@@ -46,7 +46,7 @@ public sealed class AddressPoolProperties
                     var address = taken[step.Choice % taken.Count];
                     taken.Remove(address);
                     freedAt[address] = now;
-                    table.Entries[address] = new AddressEntry(null, now, 1);
+                    table.Set(address, new AddressEntry(null, now, 1));
                 }
                 else if (step.Kind > 1)
                 {
@@ -70,7 +70,7 @@ public sealed class AddressPoolProperties
                     }
                     taken.Add(address);
                     freedAt.Remove(address);
-                    table.Entries[address] = new AddressEntry("endpoint/x", 0, 1);
+                    table.Set(address, new AddressEntry("endpoint/x", 0, 1));
                     last = address;
                 }
             }
@@ -107,7 +107,7 @@ public sealed class AddressPoolProperties
             last = pool.Next(last, 0, Quarantine)!;
             Assert.Equal($"10.0.0.{i}", last.ToString());
             // Freed at once: still not the next one.
-            table.Entries[last] = new AddressEntry(null, -1_000_000, 1);
+            table.Set(last, new AddressEntry(null, -1_000_000, 1));
         }
         Assert.Equal("10.0.0.2", pool.Next(last, 0, Quarantine)!.ToString());
     }
@@ -118,12 +118,12 @@ public sealed class AddressPoolProperties
         var table = new AddressTable();
         var pool = new AddressPool(table, IPNetwork.Parse("10.0.0.0/29"), null, IPAddress.Parse("10.0.0.1"));
         foreach (var host in new[] { 2, 3, 4 })
-            table.Entries[IPAddress.Parse($"10.0.0.{host}")] = new AddressEntry("endpoint/x", 0, 1);
+            table.Set(IPAddress.Parse($"10.0.0.{host}"), new AddressEntry("endpoint/x", 0, 1));
         table.Pending.Add(IPAddress.Parse("10.0.0.5"));
         Assert.Equal("10.0.0.6", pool.Next(null, 0, Quarantine)!.ToString());
-        table.Entries[IPAddress.Parse("10.0.0.6")] = new AddressEntry("endpoint/x", 0, 1);
+        table.Set(IPAddress.Parse("10.0.0.6"), new AddressEntry("endpoint/x", 0, 1));
         Assert.Equal("10.0.0.5", pool.Next(null, 0, Quarantine)!.ToString());
-        table.Entries[IPAddress.Parse("10.0.0.5")] = new AddressEntry("endpoint/x", 0, 1);
+        table.Set(IPAddress.Parse("10.0.0.5"), new AddressEntry("endpoint/x", 0, 1));
         Assert.Null(pool.Next(null, 0, Quarantine));
     }
 
@@ -132,7 +132,7 @@ public sealed class AddressPoolProperties
     {
         var table = new AddressTable();
         var pool = new AddressPool(table, IPNetwork.Parse("10.0.0.0/24"), null, IPAddress.Parse("10.0.0.1"));
-        table.Entries[IPAddress.Parse("10.0.0.2")] = new AddressEntry(null, 10_000_000, 1);
+        table.Set(IPAddress.Parse("10.0.0.2"), new AddressEntry(null, 10_000_000, 1));
         Assert.Equal("10.0.0.2", pool.Next(null, 1_000_000, Quarantine)!.ToString());
         Assert.Equal("10.0.0.3", pool.Next(null, 9_990_000, Quarantine)!.ToString());
     }
