@@ -3,7 +3,6 @@ using OverlayNet.Daemon.Keeper;
 using OverlayNet.Dns;
 using OverlayNet.Dns.InKernel;
 using OverlayNet.Kernel;
-using OverlayNet.Kernel.Bpf;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Overlay;
 
@@ -117,7 +116,7 @@ internal sealed partial class AnsweringDevices(KernelAnswers? kernel, KeeperClie
         keeper.Inherited.Remove(link, out var kept);
         try
         {
-            if (kernel!.Attach(id, link, links.Require(device).Index, kept is null ? null : BpfLink.Adopt(kept, link)))
+            if (kernel!.Attach(id, link, links.Require(device).Index, kept))
             {
                 using var descriptor = kernel.LinkOf(link);
                 keeper.Put(link, descriptor);

@@ -22,9 +22,6 @@ public sealed record KernelAnswerCounts(long Answered, long Edns, long Passed, l
 /// </summary>
 public sealed class KernelAnswers : IDisposable
 {
-    /// <summary>Of the loopback device in every namespace (net/core/dev.c).</summary>
-    private const int LoopbackIndex = 1;
-
     /// <summary>A table that fills sooner after it was emptied is left as it is: more is asked than it can hold.</summary>
     private static readonly TimeSpan EmptyAgainAfter = TimeSpan.FromSeconds(10);
 
@@ -37,7 +34,8 @@ public sealed class KernelAnswers : IDisposable
     private readonly Dictionary<string, uint> _scopes = [];
     private readonly Dictionary<ListenerKey, uint> _clients = [];
     private readonly Dictionary<string, Listeners> _listeners = [];
-    private readonly Dictionary<string, BpfLink> _links = [];
+    private readonly Dictionary<string, IDeviceHook> _links = [];
+    private readonly DeviceHooks _hooks;
     private uint _lastListeners;
     private long _emptiedAt;
     private int _version;
@@ -56,20 +54,17 @@ public sealed class KernelAnswers : IDisposable
     }
 
     /// <param name="queriesPerSecond">Of one client; what is beyond is left to the server. 0: no limit.</param>
+    /// <param name="tcx">False: attach with clsact, as on kernels before Linux 6.6.</param>
     /// <exception cref="KernelException">This kernel cannot: the message says what it refused.</exception>
-    public KernelAnswers(int queriesPerSecond, TimeProvider? time = null)
+    public KernelAnswers(int queriesPerSecond, TimeProvider? time = null, bool tcx = true)
     {
         _queriesPerSecond = queriesPerSecond;
         _time = time ?? TimeProvider.System;
         _maps = AnswerMaps.Create();
         try
         {
-            // The verifier's opinion, and the hook's, before anything depends on them.
-            NetworkNamespace.RunInNew(() =>
-            {
-                using var program = Load(0, 53);
-                using var link = BpfLink.AttachTcx(program, LoopbackIndex, BpfAttachType.TcxIngress);
-            });
+            using var program = Load(0, DnsPorts.Standard);
+            _hooks = DeviceHooks.Probe(program, tcx);
         }
         catch
         {
@@ -132,42 +127,28 @@ public sealed class KernelAnswers : IDisposable
     /// <param name="id">Of the listeners.</param>
     /// <param name="link">Name for <see cref="Holds"/>, <see cref="LinkOf"/> and <see cref="Detach"/>.</param>
     /// <param name="interfaceIndex">An Ethernet device, or loopback: answers leave by it.</param>
-    /// <param name="inherited">A link of an earlier process, whose program is replaced; null: none. Becomes this object's.</param>
+    /// <param name="inherited">
+    /// An earlier process's <see cref="LinkOf"/>, which this call consumes. If the call fails, close its other copies, or it goes on giving
+    /// stale answers.
+    /// </param>
     /// <returns>True when the link is a new one.</returns>
     /// <exception cref="ArgumentException">No such listeners.</exception>
-    /// <exception cref="KernelException">The kernel refused: no such device, or one without TCX (Linux 6.6).</exception>
-    public bool Attach(string id, string link, int interfaceIndex, BpfLink? inherited = null)
+    /// <exception cref="KernelException">The kernel refused, for example because there is no such device.</exception>
+    public bool Attach(string id, string link, int interfaceIndex, SafeFileHandle? inherited = null)
     {
+        using var consumed = inherited;
         lock (_lock)
         {
             if (!_listeners.TryGetValue(id, out var listeners))
                 throw new ArgumentException($"There is no DNS listener group '{id}' for in-kernel answers.", nameof(id));
             if (_links.Remove(link, out var before))
                 before.Dispose();
-            try
-            {
-                Delete(_leftBehind);
-                _leftBehind.Clear();
-                var program = listeners.Program ??= Load(listeners.Number, listeners.Port);
-                if (inherited is not null && inherited.Describe().InterfaceIndex == interfaceIndex)
-                {
-                    inherited.Replace(program);
-                    _links[link] = inherited;
-                    return false;
-                }
-
-                inherited?.Dispose();
-                inherited = null;
-                _links[link] = BpfLink.AttachTcx(program, interfaceIndex, BpfAttachType.TcxIngress);
-                return true;
-            }
-            catch when (inherited is not null)
-            {
-                // It would go on with answers that nobody changes any more.
-                using (inherited)
-                    inherited.Detach();
-                throw;
-            }
+            Delete(_leftBehind);
+            _leftBehind.Clear();
+            var program = listeners.Program ??= Load(listeners.Number, listeners.Port);
+            var reused = inherited is null ? null : _hooks.Reuse(inherited, program, interfaceIndex);
+            _links[link] = reused ?? _hooks.Attach(program, interfaceIndex);
+            return reused is null;
         }
     }
 
@@ -175,7 +156,7 @@ public sealed class KernelAnswers : IDisposable
     public bool Holds(string link)
     {
         lock (_lock)
-            return _links.TryGetValue(link, out var held) && held.Describe().InterfaceIndex != 0;
+            return _links.TryGetValue(link, out var held) && held.IsAttached;
     }
 
     /// <summary>The descriptor of a link, for somebody who keeps it when this process ends; valid until it is detached.</summary>

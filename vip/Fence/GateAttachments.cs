@@ -15,6 +15,7 @@ namespace OverlayNet.Vip.Fence;
 internal sealed class GateAttachments(string gate, string pins, IReadOnlyDictionary<GateHook, BpfProgram> entries, bool tcx) : IDisposable
 {
     private const int NoSuchDevice = 19;
+    private const string FilterPrefix = "overlaynet-vip-";
 
     // A failed attempt changes qdiscs itself, and that must not start the next attempt.
     private static readonly TimeSpan RetryAfter = TimeSpan.FromSeconds(2);
@@ -33,7 +34,7 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
     public string? Reconcile(IReadOnlyList<Link> links, Func<Link, GateHook?> ingressOf)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        var filters = new ClsactFilters(socket, gate);
+        var filters = new ClsactFilters(socket, FilterPrefix, gate);
         var covered = new Dictionary<int, GateHook>();
         string? gap = null;
         foreach (var link in links)
@@ -62,7 +63,7 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
         foreach (var pin in LinkPins(pins))
             Detach($"{pins}/{pin}");
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        new ClsactFilters(socket, gate).Remove();
+        new ClsactFilters(socket, FilterPrefix, gate).Remove();
     }
 
     public void Dispose()

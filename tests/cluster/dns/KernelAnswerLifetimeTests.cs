@@ -1,11 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
-using Microsoft.Win32.SafeHandles;
 using OverlayNet.ClusterTests.Kernel;
 using OverlayNet.Dns;
 using OverlayNet.Dns.InKernel;
 using OverlayNet.Kernel;
-using OverlayNet.Kernel.Bpf;
 
 namespace OverlayNet.ClusterTests.Dns;
 
@@ -120,7 +118,7 @@ public sealed class KernelAnswerLifetimeTests : KernelAnswersNetwork
         using var socket = Connect(Gateway4);
         Exchange(socket, Query("web", 1));
         using var kept = Answers.LinkOf(Attached);
-        var channel = Keep(kept);
+        var channel = DescriptorChannel.Duplicate(kept);
         Server.Dispose();
         Answers.Dispose();
         Assert.Equal(new byte[] { 10, 66, 9, 9 }, Exchange(socket, Query("web", 1))[^4..]);
@@ -134,7 +132,7 @@ public sealed class KernelAnswerLifetimeTests : KernelAnswersNetwork
         waiting.ReceiveTimeout = TimeoutMs;
         Assert.NotEqual(0, waiting.Receive(new byte[512]));
         Assert.Equal(new byte[] { 10, 66, 9, 9 }, Exchange(socket, Query("web", 1))[^4..]);
-        Assert.False(Attach(BpfLink.Adopt(channel, "kept")));
+        Assert.False(Attach(channel));
         Assert.Equal(new byte[] { 10, 66, 7, 7 }, Exchange(socket, Query("web", 1))[^4..]);
         Assert.Equal(new byte[] { 10, 66, 7, 7 }, Exchange(socket, Query("web", 1))[^4..]);
         Assert.Equal(1, Answers.Counts.Answered);
@@ -210,23 +208,5 @@ public sealed class KernelAnswerLifetimeTests : KernelAnswersNetwork
         Server.Apply(config with { Networks = [config.Networks[0] with { Services = [] }, config.Networks[1]] });
 
         Assert.Equal(0, Answers.Counts.Names);
-    }
-
-    /// <summary>A copy of a descriptor, as another process would hold it.</summary>
-    private static SafeFileHandle Keep(SafeFileHandle descriptor)
-    {
-        var path = Path.Combine(Path.GetTempPath(), $"ovt-{Environment.ProcessId}-{Guid.NewGuid():N}.sock");
-        using var listener = DescriptorChannel.Listen(path);
-        try
-        {
-            using var sender = DescriptorChannel.TryConnect(path)!;
-            using var receiver = listener.Accept();
-            sender.Send("link", descriptor);
-            return receiver.Receive()!.Value.Descriptor!;
-        }
-        finally
-        {
-            File.Delete(path);
-        }
     }
 }

@@ -7,14 +7,12 @@ using OverlayNet.ClusterTests.Kernel;
 using OverlayNet.Dns;
 using OverlayNet.Dns.InKernel;
 using OverlayNet.Kernel;
-using OverlayNet.Kernel.Bpf;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.ClusterTests.Dns;
 
 /// <summary>
-/// A network's namespace with a bridge, a DNS server and in-kernel answers, and a client's namespace with a link to it. Needs root and
-/// Linux 6.6.
+/// A network's namespace with a bridge, a DNS server and in-kernel answers, and a client's namespace with a link to it. Needs root.
 /// </summary>
 public abstract class KernelAnswersNetwork : IDisposable
 {
@@ -28,7 +26,8 @@ public abstract class KernelAnswersNetwork : IDisposable
     private readonly TestNamespaces _namespaces = new();
     private readonly Dictionary<IPAddress, (SafeFileHandle Udp, SafeFileHandle Tcp)> _sockets = [];
 
-    protected KernelAnswersNetwork()
+    /// <param name="tcx">False: clsact, whatever the kernel supports.</param>
+    protected KernelAnswersNetwork(bool tcx = true)
     {
         NetworkNetns = _namespaces.Create("net");
         ClientNetns = _namespaces.Create("client");
@@ -41,7 +40,7 @@ public abstract class KernelAnswersNetwork : IDisposable
         Shell.Run($"ip -n {ClientNetns} address add 10.66.0.2/24 dev eth0");
         Shell.Run($"ip -n {ClientNetns} address add fd66::2/64 dev eth0 nodad");
         Shell.Run($"ip -n {ClientNetns} link set eth0 up");
-        Answers = new KernelAnswers(queriesPerSecond: 0);
+        Answers = new KernelAnswers(queriesPerSecond: 0, tcx: tcx);
         Server = Start(Answers, Gateway4, Gateway6);
         Attach();
     }
@@ -84,7 +83,7 @@ public abstract class KernelAnswersNetwork : IDisposable
         return server;
     }
 
-    private protected bool Attach(BpfLink? inherited = null, string device = Device)
+    private protected bool Attach(SafeFileHandle? inherited = null, string device = Device)
     {
         using var netns = NamedNamespaces.OpenPinned(NetworkNetns);
         return netns.Run(() =>

@@ -1,17 +1,15 @@
-using OverlayNet.Kernel.Bpf;
 using OverlayNet.Kernel.Netlink;
 
-namespace OverlayNet.Vip.Fence;
+namespace OverlayNet.Kernel.Bpf;
 
 /// <summary>
-/// The tc filters of one <see cref="BpfGate"/>, for kernels without TCX. Filters and qdiscs are shared with other gates and other
-/// programs, so everything is read from the kernel: an instance serves one comparison.
+/// The BPF tc filters of one owner, for kernels without TCX. Filters and qdiscs are shared with other owners and other programs, so
+/// everything is read from the kernel: an instance serves one comparison.
 /// </summary>
-internal sealed class ClsactFilters(NetlinkSocket socket, string gate)
+/// <param name="prefix">Starts the filter names of all owners of one kind, whose order among themselves does not matter.</param>
+public sealed class ClsactFilters(NetlinkSocket socket, string prefix, string owner)
 {
-    private const string Prefix = "overlaynet-vip-";
-
-    // Ends the name of every gate's filter on a qdisc that a gate added, so that the last gate knows to delete the qdisc.
+    // Ends the name of every filter on a qdisc that one of the owners added, so that the last one knows to delete the qdisc.
     private const string OnOurQdisc = "+qdisc";
 
     // Far from the small handles that other programs replace without looking.
@@ -49,7 +47,7 @@ internal sealed class ClsactFilters(NetlinkSocket socket, string gate)
         }
     }
 
-    /// <summary>Deletes the gate's filters on every link, and each qdisc that a gate added and nobody uses any more.</summary>
+    /// <summary>Deletes the owner's filters on every link, and each qdisc that an owner added and nobody uses any more.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
     public void Remove()
     {
@@ -68,13 +66,13 @@ internal sealed class ClsactFilters(NetlinkSocket socket, string gate)
         var filters = all.Where(filter => filter.Handle != 0).ToList();
         var programId = program.Id;
         var current = filters.Find(filter => IsMine(filter) && filter.ProgramId == programId);
-        if (current is null || !filters.TakeWhile(IsOfAGate).Contains(current))
+        if (current is null || !filters.TakeWhile(HasPrefix).Contains(current))
         {
             var ours = _added.Contains(link) || FiltersOf(link).Any(IsOnOurQdisc);
             var handle = FirstHandle;
             while (filters.Any(filter => filter.Handle == handle))
                 handle++;
-            var added = new TcFilter(link, egress, 1, handle, $"{Prefix}{gate}{(ours ? OnOurQdisc : "")}");
+            var added = new TcFilter(link, egress, 1, handle, $"{prefix}{owner}{(ours ? OnOurQdisc : "")}");
             try
             {
                 _tc.AddBpf(added, program.Fd);
@@ -82,13 +80,13 @@ internal sealed class ClsactFilters(NetlinkSocket socket, string gate)
             }
             catch (NetlinkException e) when (e.Errno == InvalidArgument && all.Any(filter => filter.Priority == 1))
             {
-                // Behind another classifier the gate still sees every packet for which that one has no verdict.
+                // Behind another classifier the program still sees every packet for which that one has no verdict.
                 if (current is null)
                     _tc.AddBpf(added with { Priority = FreePriority(all) }, program.Fd);
-                return "a non-BPF tc filter has priority 1 and runs before the fencing filter; give that filter a higher priority number";
+                return "a non-BPF tc filter has priority 1 and runs before OverlayNet's filter; give that filter a higher priority number";
             }
         }
-        // Only now, so that the hook is never without the gate.
+        // Only now, so that the hook is never without the program.
         foreach (var replaced in filters.Where(filter => IsMine(filter) && filter != current))
             _tc.DeleteBpf(replaced);
         return null;
@@ -105,9 +103,9 @@ internal sealed class ClsactFilters(NetlinkSocket socket, string gate)
 
     private bool IsEmpty(int link) => FiltersOf(link).All(filter => filter.Handle == 0);
 
-    private bool IsMine(TcFilter filter) => filter.Name == $"{Prefix}{gate}" || filter.Name == $"{Prefix}{gate}{OnOurQdisc}";
+    private bool IsMine(TcFilter filter) => filter.Name == $"{prefix}{owner}" || filter.Name == $"{prefix}{owner}{OnOurQdisc}";
 
-    private static bool IsOfAGate(TcFilter filter) => filter.Name?.StartsWith(Prefix, StringComparison.Ordinal) == true;
+    private bool HasPrefix(TcFilter filter) => filter.Name?.StartsWith(prefix, StringComparison.Ordinal) == true;
 
-    private static bool IsOnOurQdisc(TcFilter filter) => IsOfAGate(filter) && filter.Name!.EndsWith(OnOurQdisc, StringComparison.Ordinal);
+    private bool IsOnOurQdisc(TcFilter filter) => HasPrefix(filter) && filter.Name!.EndsWith(OnOurQdisc, StringComparison.Ordinal);
 }
