@@ -72,6 +72,7 @@ public sealed class InputLimitTests : ReaderFixture
         AssertRefused("cluster", $"networks:\n  a: {{labels: [a={new string('b', 70_000)}]}}", 2, "65,536 bytes");
         AssertRefused("cluster", $"x-a: &a a={new string('b', 60_000)}\nnetworks: {{{Each(300, n => $"n{n}: {{labels: *a }}, ")}}}", 2,
             "16 MiB");
+        AssertRefused("cluster", $"\nname: {new string('b', 70_000)}", 2, "65,536 bytes");
         AssertRefused("swarm", new string('\n', 2_000_001), 2_000_001, "2,000,000 lines or values");
         AssertRefused("keepalived", new string('}', 4_000_001), 1, "4,000,000 words");
         AssertRefused("keepalived", $"include {Each(30, _ => "{,}")}", 1, "200,000 file names");

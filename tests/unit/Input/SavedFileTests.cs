@@ -129,4 +129,18 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("keepalived", "virtual_server 10.0.0.1 80 {\nreal_server 10.0.0.010 80\n}", "not an IP address")]
     public void What_the_files_own_program_would_not_use_is_named(string format, string text, string expected) =>
         Assert.Matches($"input:2:.*{expected}", Read(format, text).Messages);
+
+    [Fact]
+    public async Task Hidden_files_are_read_as_Consul_reads_them_except_those_of_editors()
+    {
+        Directory.CreateDirectory(PathOf("consul.d"));
+        Write("consul.d/.web.json", """{"service": {"name": "web", "address": "192.0.2.9", "port": 80}}""");
+        Write("consul.d/._web.json", "\0attributes");
+        File.CreateSymbolicLink(PathOf("consul.d/.#web.json"), "lock");
+
+        var (code, output, _) = await Tools.Cli.Run(["--socket", PathOf("absent.sock"), "import", "consul", PathOf("consul.d")]);
+
+        Assert.Equal(0, code);
+        Assert.Contains("192.0.2.9:80", output);
+    }
 }

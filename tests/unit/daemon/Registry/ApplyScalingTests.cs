@@ -96,6 +96,47 @@ public sealed class ApplyScalingTests
         }
     }
 
+    [Fact]
+    public void Long_tags_that_shorten_to_one_name_are_numbered_in_linear_work()
+    {
+        Merge(4);
+
+        Assert.InRange(Merge(1000) / Merge(100), 5, 15);
+
+        static double Merge(int count)
+        {
+            var objects = Enumerable.Range(0, count)
+                .Select(i => Of(Service(0, 0) with { Labels = new() { [ConsulLabels.Tags] = $"{new string('t', 70)}{i}" } })).ToList();
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            var merged = MergedObjects.Resolve(Snapshot.Empty, new() { Objects = objects, Merge = [.. Enumerable.Range(0, count)] }, []);
+            Assert.Equal(count, merged.Objects.DistinctBy(one => one.Service!.Name).Count());
+            return GC.GetAllocatedBytesForCurrentThread() - before;
+        }
+    }
+
+    [Fact]
+    public async Task Services_that_overfill_their_subnet_are_refused_in_linear_work()
+    {
+        await using var fixture = await RegistryFixture.StartAsync(nodes: 0);
+        await OverfillAsync(28);
+
+        Assert.InRange(await OverfillAsync(21) / await OverfillAsync(24), 4, 12);
+
+        async Task<double> OverfillAsync(int prefixLength)
+        {
+            List<WantedObject> objects =
+            [
+                new() { Network = new() { Name = "big", Subnet = $"10.64.0.0/{prefixLength}" } },
+                .. Enumerable.Range(0, 2 << (32 - prefixLength)).Select(i => Of(Service(i, 0))),
+            ];
+            var (copy, before) = (fixture.Registry.Copy(), GC.GetAllocatedBytesForCurrentThread());
+            var applying = ClusterFileApplier.RunAsync(copy, new() { Objects = objects }, "test", (_, _) => { }, default);
+            Assert.True(applying.IsCompleted);
+            Assert.Contains("address", (await applying).Problems[0].Error.Message, StringComparison.Ordinal);
+            return GC.GetAllocatedBytesForCurrentThread() - before;
+        }
+    }
+
     private static async Task<Dictionary<string, long>> MeasureAsync(ClusterRegistry registry, string shape, int count)
     {
         var work = new Dictionary<string, long>();
