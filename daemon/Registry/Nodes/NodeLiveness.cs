@@ -15,7 +15,10 @@ internal sealed record NodeProgress(Node Node, long AppliedRevision, TimeSpan Ag
 /// </remarks>
 public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
 {
+    // While many nodes reconnect, the others get up to this many timeouts.
+    private const int MaxTimeoutsInWave = 10;
     private readonly ConcurrentDictionary<string, Beat> _beats = new();
+    private readonly ReconnectWave _wave = new(time, timeout);
     private long _listeningSince = time.GetTimestamp();
     private long _lastLook = time.GetTimestamp();
 
@@ -30,11 +33,14 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     /// <summary>How often <see cref="Silent"/> has to be asked.</summary>
     public TimeSpan LookEvery => timeout / 30;
 
-    public void Heard(HeartbeatRequest heartbeat) =>
+    public void Heard(HeartbeatRequest heartbeat)
+    {
+        _wave.Heard(Silence(heartbeat.NodeId));
         _beats[heartbeat.NodeId] = new Beat(time.GetTimestamp(), heartbeat.AppliedRevision, heartbeat.LatenessMs, heartbeat.Trust,
             heartbeat.Issuer,
             SkewMs: heartbeat.UnixMs > 0 ? SkewOf(heartbeat) : null,
             FailingNetworks: heartbeat.FailingNetworks, Observations: heartbeat.Observations);
+    }
 
     /// <summary>A delayed heartbeat looks like a clock that is behind, so a small step back is believed only if it lasts.</summary>
     private double SkewOf(HeartbeatRequest heartbeat)
@@ -52,6 +58,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
         var at = time.GetTimestamp() - (long)(beat.AgeMs / 1000 * time.TimestampFrequency);
         var told = new Beat(at, beat.AppliedRevision, beat.LatenessMs, beat.Trust, beat.Issuer, Direct: false,
             FailingNetworks: beat.FailingNetworks, Observations: beat.Observations);
+        _wave.Heard(Silence(beat.NodeId) - time.GetElapsedTime(at));
         _beats.AddOrUpdate(beat.NodeId, told, (_, known) => known.At >= at ? known : told);
     }
 
@@ -111,14 +118,14 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
             _listeningSince = now;
         _lastLook = now;
         var silent = new List<(Node, TimeSpan)>();
+        var limit = _wave.IsUnderWay ? timeout * MaxTimeoutsInWave : timeout;
         foreach (var node in nodes)
         {
-            var heard = Math.Max(Last(node.Id)?.At ?? 0, _listeningSince);
-            var silence = time.GetElapsedTime(heard, now);
+            var silence = Silence(node.Id);
             // A node that has just joined has its whole time for the first heartbeat.
             var isNew = Last(node.Id) is null
                 && Math.Abs(time.GetUtcNow().ToUnixTimeMilliseconds() - node.RoleSinceUnixMs) < timeout.TotalMilliseconds;
-            if (silence >= timeout && !isNew)
+            if (silence >= limit && !isNew)
                 silent.Add((node, silence));
         }
         return silent;

@@ -30,9 +30,6 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
         var endpoints = Number("OVERLAYNET_ENDPOINTS") ?? 50_000;
         using var cluster = Cluster.Lay(1);
         var node = cluster.Nodes[0];
-        // The agents start only when the registry is filled. Until then they must not count as lost: the return of each would be told
-        // to all the others.
-        node.Configure("manager.unmanagedAfter: 900");
         node.Start();
         node.Cli("init", "--address", node.Address, "--name", "node1");
         node.Cli("network", "create", "--subnet", "10.128.0.0/15", "app");
@@ -42,6 +39,8 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
         var watch = Stopwatch.StartNew();
 
         var joined = new ConcurrentBag<LightAgent>();
+        using var filled = new CancellationTokenSource();
+        var waiting = SendHeartbeatsAsync(api, joined, filled.Token);
         await Parallel.ForAsync(0, agents, new ParallelOptions { MaxDegreeOfParallelism = 16 },
             async (i, _) => joined.Add(await LightAgent.JoinAsync(api, node, ns, token, i)));
         output.WriteLine($"{watch.Elapsed.TotalSeconds:0.0} s: {joined.Count} nodes joined");
@@ -63,6 +62,8 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
                 agent.Start(revision);
             Wait.Until("these agents follow", () => some.All(a => a.Lines > 0), TimeSpan.FromMinutes(1));
         }
+        await filled.CancelAsync();
+        await waiting;
         Wait.Until("every node is ready", () => node.CliJson("node", "ls").AsArray().All(one => (string?)one!["state"] == "ready"),
             TimeSpan.FromMinutes(5));
         output.WriteLine($"{watch.Elapsed.TotalSeconds:0.0} s: every agent follows and sends a heartbeat a second");
@@ -108,8 +109,38 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
                 $"sent: {joined.Sum(a => a.Snapshots)}; RSS {Rss(node.Pid)} MB");
         output.WriteLine($"machine: {Environment.ProcessorCount} processors, " +
             $"load {File.ReadAllText("/proc/loadavg").Split(' ')[0]} (agents and whatever else ran included)");
-        foreach (var agent in joined)
+
+        // The timeout has spared every running node, and still finds one that stops.
+        var stopped = joined.First();
+        await stopped.DisposeAsync();
+        var noticed = Wait.Until("the stopped node is noticed", () => TimedOut() > 0, TimeSpan.FromMinutes(2));
+        output.WriteLine($"a stopped node is unmanaged after {noticed.TotalSeconds:0} s; RSS {Rss(node.Pid)} MB");
+        Assert.Equal(1, TimedOut());
+        Assert.Equal("unmanaged", (string?)node.CliJson("node", "inspect", stopped.NodeId)[0]!["state"]);
+        foreach (var agent in joined.Except([stopped]))
             await agent.DisposeAsync();
+
+        int TimedOut() => node.Log.AsSpan().Count("no heartbeat for");
+    }
+
+    /// <summary>
+    /// For the agents that have no watch stream yet. They open it only when the registry is filled, because one machine cannot deliver
+    /// 55,000 changes to each of 5,000 agents in a few minutes.
+    /// </summary>
+    private static async Task SendHeartbeatsAsync(NodeApi api, IEnumerable<LightAgent> agents, CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            var round = Task.Delay(TimeSpan.FromSeconds(10), stop);
+            await Parallel.ForEachAsync(agents.Where(agent => agent.Lines == 0), new ParallelOptions { MaxDegreeOfParallelism = 64 },
+                async (agent, _) =>
+                {
+                    var (status, body, _) = await api.SendAsync(HttpMethod.Post, $"/v1/nodes/{agent.NodeId}/heartbeat",
+                        new JsonObject { ["nodeId"] = agent.NodeId });
+                    Assert.True(status == HttpStatusCode.OK, $"{status} {body}");
+                });
+            await round.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
     }
 
     private static int? Number(string variable) =>

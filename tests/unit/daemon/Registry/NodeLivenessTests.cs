@@ -23,6 +23,31 @@ public sealed class NodeLivenessTests
         Assert.Equal(3, liveness.Silent(Nodes).Count);
     }
 
+    [Theory]
+    [InlineData(50, 70, false, 80)]
+    [InlineData(50, 70, true, 80)]
+    [InlineData(1, 70, false, 30)]
+    [InlineData(50, 10, false, 30)]
+    [InlineData(50, 1000, false, 300)]
+    public void The_timeout_waits_while_many_other_nodes_reconnect(int perSecond, int seconds, bool elsewhere, int expected)
+    {
+        var (liveness, elapsed) = (new NodeLiveness(_time, TimeSpan.FromSeconds(30)), 0);
+
+        while (liveness.Silent(Nodes).Count == 0)
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            foreach (var id in Enumerable.Range(0, ++elapsed <= seconds ? perSecond : 0).Select(i => $"{elapsed}-{i}"))
+            {
+                if (elsewhere)
+                    liveness.HeardElsewhere(new NodeBeat { NodeId = id });
+                else
+                    liveness.Heard(new HeartbeatRequest { NodeId = id });
+            }
+        }
+
+        Assert.Equal(expected, elapsed);
+    }
+
     [Fact]
     public void AfterTimeWithoutAMajorityEveryNodeHasItsWholeTimeAgain()
     {
