@@ -42,6 +42,9 @@ public sealed record VipNetwork
     /// <summary>The host's own processes reach the service VIPs.</summary>
     public bool HostAccess { get; init; }
 
+    /// <summary>Backends may lack the rules that IPVS needs, so only services that ask for IPVS use it.</summary>
+    public bool FallsBackToNft { get; init; }
+
     /// <summary>The node's own addresses in the subnet: what a node's own traffic and translated ingress come from.</summary>
     public IPAddress? NodeAddress4 { get; init; }
     public IPAddress? NodeAddress6 { get; init; }
@@ -59,6 +62,12 @@ public sealed record VipNetwork
 
     /// <summary>In one balancer's view of the network: the services that it does not serve. It may still carry their connections.</summary>
     internal IReadOnlyList<VipService> OtherServices { get; init; } = [];
+
+    /// <summary>
+    /// In the nft balancer's view: the services that it translates in the containers too, and not only in the network's namespace.
+    /// Null: all.
+    /// </summary>
+    internal IReadOnlyList<VipService>? ContainerServices { get; init; }
 
     /// <summary>The services whose VIPs the ingress balancer serves to the host, because the nft balancer does not.</summary>
     internal IReadOnlyList<VipService> HostServices { get; init; } = [];

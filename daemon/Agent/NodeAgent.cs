@@ -132,7 +132,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         (TunnelKeys, var tunnel) = OpenTunnelKeys();
         if (TunnelKeys is null || !HostIPv6.IsInKernel)
             PeerProber.Disable();
-        Features = [.. probed, .. inKernel, tunnel];
+        Features = [.. probed, .. inKernel, tunnel, .. KernelFeatures.OfBalancers(probed, _balancers)];
         SayFeatures();
         Reconciler = new Reconciler(Follower, Plane, options.ResyncInterval, time, loggers.CreateLogger<Reconciler>());
         Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, Compose, time, loggers.CreateLogger<Heartbeat>());
@@ -433,8 +433,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         {
             return (null,
                 [new KernelFeature(feature, false, false,
-                    "the daemon answers all DNS queries itself, because in-kernel answers (Linux 6.6 or newer) are " +
-                        $"unavailable: {e.Message}")]);
+                    $"the daemon answers all DNS queries itself, because in-kernel answers are unavailable: {e.Message}")]);
         }
     }
 

@@ -9,7 +9,7 @@ namespace OverlayNet.Daemon.Diagnosis;
 
 /// <summary>
 /// Which instance each connection of a container through a VIP went to, as whatever carries it has noted it: connection tracking in the
-/// container's namespace (nft), the socket itself (ebpf), IPVS in the network's namespace (ipvs).
+/// container's or the network's namespace (nft), the socket itself (ebpf), IPVS in the network's namespace (ipvs).
 /// </summary>
 internal static class VipConnections
 {
@@ -27,8 +27,9 @@ internal static class VipConnections
             using var netns = NamespaceIdentity.Open(client.Netns, client.NetnsIdentity);
             using var conntrack = Conntrack.Open(netns);
             using var around = NamedNamespaces.OpenPinned(ObjectNames.Netns(nodeId, snapshot.Networks[client.NetworkId]));
+            using var fallback = Conntrack.Open(around);
             return Name(snapshot, client, [.. Tracked(conntrack.List()), .. Bound(EbpfConnections.Of(ObjectNames.ShortId(nodeId), netns)),
-                .. Directed(client, IpvsConnections.Of(around))]);
+                .. Tracked(fallback.List()).Where(one => IsOf(client, one.Client)), .. Directed(client, IpvsConnections.Of(around))]);
         }
         catch (KernelException e)
         {
@@ -52,10 +53,12 @@ internal static class VipConnections
 
     /// <summary>Pure: of one client, as IPVS follows those of the whole network.</summary>
     internal static IEnumerable<Led> Directed(Endpoint client, IEnumerable<IpvsConnection> connections) => connections
-        .Where(connection => connection.Protocol is Tcp or Udp
-            && (connection.Client.Address.Equals(client.Address4) || connection.Client.Address.Equals(client.Address6)))
+        .Where(connection => connection.Protocol is Tcp or Udp && IsOf(client, connection.Client))
         .Select(connection => new Led(connection.Protocol, connection.Client, connection.Vip, connection.Server,
             connection.Protocol == Udp || connection.State is "ESTABLISHED" or "SYN_RECV"));
+
+    private static bool IsOf(Endpoint client, IPEndPoint source) =>
+        source.Address.Equals(client.Address4) || source.Address.Equals(client.Address6);
 
     /// <summary>Pure: those that lead from a VIP of the network, with the names of what is at both ends.</summary>
     internal static List<VipConnection> Name(Snapshot snapshot, Endpoint client, IEnumerable<Led> all)

@@ -4,6 +4,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Kernel.WireGuard;
+using OverlayNet.Vip.Balancers;
 
 namespace OverlayNet.Daemon.Machine;
 
@@ -38,7 +39,7 @@ public static class KernelFeatures
             features.Add(new KernelFeature(AddressFilter, false, Tries(AddIngressChain),
                 "containers can take over each other's addresses; use a kernel with CONFIG_NF_TABLES_NETDEV"));
             using var generic = NetlinkSocket.Open(NetlinkProtocol.Generic);
-            features.Add(new KernelFeature("ipvs", false, GenericNetlink.Resolve(generic, "IPVS") is not null,
+            features.Add(new KernelFeature(FallbackBalancer.IpvsFeature, false, GenericNetlink.Resolve(generic, "IPVS") is not null,
                 "service VIPs use the nft and ebpf balancers instead; to use IPVS, load the kernel module ip_vs"));
         });
         features.Add(
@@ -78,6 +79,11 @@ public static class KernelFeatures
         return (new KernelFeature(NodeTunnel.Feature, false, inKernel || userspace,
             "networks cannot be encrypted; load the kernel module wireguard, or see the setting tunnel.userspace"), userspace);
     }
+
+    public static IReadOnlyList<KernelFeature> OfBalancers(IEnumerable<KernelFeature> probed, BalancerSet balancers) =>
+        probed.Any(feature => feature is { Name: FallbackBalancer.IpvsFeature, Present: true }) && !balancers.DependsOnIpvs()
+            ? [new KernelFeature(FallbackBalancer.NftFeature, false, true, "all nodes keep IPVS rules in their backends")]
+            : [];
 
     private static void ReadCookie()
     {

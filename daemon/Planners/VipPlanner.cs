@@ -20,6 +20,9 @@ public static class VipPlanner
         var basis = new PlanBasis(snapshot, suppressed);
         var containers = basis.ContainersOn(nodeId);
         var planned = last?.Plan.Networks.ToDictionary(network => network.Id);
+        var fallsBackToNft = last?.Plan.Networks is [var any, ..] && ReferenceEquals(last.Value.Basis.Snapshot.Nodes, snapshot.Nodes)
+            ? any.FallsBackToNft
+            : FallbackBalancer.IsNft(snapshot);
         return new VipConfig
         {
             Revision = snapshot.Revision,
@@ -34,11 +37,11 @@ public static class VipPlanner
             if (last?.Basis is not { } before || planned!.GetValueOrDefault(network.Id) is not { } old
                 || old.IngressOnly != (snapshot.NodeEndpoint(nodeId, network.Id) is null)
                 || (!basis.IsSame(before, network) && old.HostAccess != LocalNetworks.HasHostAccess(snapshot, nodeId, network)))
-                return PlanNetwork(snapshot, nodeId, network, containers[network.Id],
+                return PlanNetwork(snapshot, nodeId, network, containers[network.Id], fallsBackToNft,
                     PlanServices(snapshot, nodeId, network, snapshot.OrderedServicesOf(network), now, BackendsOf, _ => []));
             if (basis.IsSame(before, network) && !basis.DependsOnTime(network))
                 return old;
-            var next = PlanNetwork(snapshot, nodeId, network, containers[network.Id], ServicesSince(before, old, network));
+            var next = PlanNetwork(snapshot, nodeId, network, containers[network.Id], fallsBackToNft, ServicesSince(before, old, network));
             return next with { Tasks = old.Tasks, Services = old.Services } == old && next.Tasks.SequenceEqual(old.Tasks)
                 && next.Services.SequenceEqual(old.Services, ReferenceEqualityComparer.Instance) ? old : next;
         }
@@ -124,7 +127,7 @@ public static class VipPlanner
     }
 
     private static VipNetwork PlanNetwork(Snapshot snapshot, string nodeId, Network network, IEnumerable<Endpoint> containers,
-        List<VipService> services)
+        bool fallsBackToNft, List<VipService> services)
     {
         var own = snapshot.NodeEndpoint(nodeId, network.Id);
         return new VipNetwork
@@ -137,6 +140,7 @@ public static class VipPlanner
             Subnet6 = network.Subnet6,
             IngressOnly = own is null,
             HostAccess = LocalNetworks.HasHostAccess(snapshot, nodeId, network),
+            FallsBackToNft = fallsBackToNft,
             NodeAddress4 = own?.Address4,
             NodeAddress6 = own?.Address6,
             Tasks =

@@ -73,6 +73,14 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
         ];
     }
 
+    /// <summary>Whether this node would use IPVS, if it has it, as the only balancer of a service that does not ask for it.</summary>
+    public bool DependsOnIpvs()
+    {
+        using var mine = _turn.EnterScope();
+        return defaultBalancer == BalancerNames.Ipvs
+            || writers.Any(writer => writer.Name != BalancerNames.Ipvs && !writer.Availability.Usable);
+    }
+
     public void Dispose()
     {
         foreach (var writer in writers)
@@ -119,7 +127,8 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
         .. config.Networks.Select(network =>
             _paths.GetValueOrDefault(network.Id) is var known && ReferenceEquals(known?.Network, network)
                 ? known
-                : new NetworkPaths(network, known, service => PathSelection.Choose(network.Id, service, writers, defaultBalancer))),
+                : new NetworkPaths(network, known?.Network.FallsBackToNft == network.FallsBackToNft ? known : null,
+                    service => PathSelection.Choose(network.Id, service, writers, defaultBalancer, network.FallsBackToNft))),
     ];
 
     private static VipConfig Share(VipConfig config, List<NetworkPaths> paths, string writer) =>

@@ -32,7 +32,7 @@ internal sealed class FlowRules(VipNetwork initial)
 
     // VIPs that have gone since the flows were read last.
     private readonly HashSet<IPAddress> _removed = [];
-    private HashSet<IPAddress>? _kept, _answersDirectly;
+    private HashSet<IPAddress>? _kept, _answersDirectly, _containerVips;
 
     internal VipNetwork Network { get; private set; } = initial with { Services = [], OtherServices = [] };
 
@@ -60,7 +60,7 @@ internal sealed class FlowRules(VipNetwork initial)
                 scope = Max(scope, Changed(vip, old, null, now));
             if ((next.IngressOnly && !Network.IngressOnly) || (next.Entrance?.Protocol == VipPort.Udp && MasqueradesMore(next)))
                 scope = Max(scope, FlowScope.Network);
-            (Network, _kept, _answersDirectly) = (next, null, null);
+            (Network, _kept, _answersDirectly, _containerVips) = (next, null, null, null);
         }
         return Expire(now) ? FlowScope.Connections : scope;
     }
@@ -89,8 +89,10 @@ internal sealed class FlowRules(VipNetwork initial)
         if (target is null)
             return flow.HasDestinationNat && (_removed.Contains(vip) || (isFirst && WasBalanced(flow, task)));
         var isFromOutside = task is null && !Network.IsInSubnet(asked.Source);
+        if (!flow.HasDestinationNat && target.IsTranslated)
+            return task is null || IsTranslatedInContainers(vip);
         if (!flow.HasDestinationNat)
-            return target.IsTranslated || (task is null ? isFromOutside && Network.HostAccess : !task.Has(asked.Source));
+            return task is null ? isFromOutside && Network.HostAccess : !task.Has(asked.Source);
         // Masqueraded with the node's own address, which went with its last container.
         if (isFromOutside && Network.IngressOnly && Network.IsInSubnet(flow.Reply.Destination))
             return true;
@@ -127,6 +129,9 @@ internal sealed class FlowRules(VipNetwork initial)
     /// <summary>Whether a container that stays has lost an address in the view, so that its clients are now masqueraded.</summary>
     private bool MasqueradesMore(VipNetwork next) => Network.Tasks.Join(next.Tasks, task => task.EndpointId, task => task.EndpointId,
         (old, task) => !AddressesOf(old).All(task.Has)).Contains(true);
+
+    private bool IsTranslatedInContainers(IPAddress vip) => Network.ContainerServices is not { } services
+        || (_containerVips ??= [.. services.SelectMany(service => service.Addresses)]).Contains(vip);
 
     private static IEnumerable<IPAddress> AddressesOf(VipTask task) => new[] { task.Address4, task.Address6 }.OfType<IPAddress>();
 

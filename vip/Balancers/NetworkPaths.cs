@@ -31,5 +31,15 @@ internal sealed class NetworkPaths
     {
         Services = [.. Network.Services.Where((_, place) => _paths[place]?.Balancers.Contains(writer) == true)],
         OtherServices = [.. Network.Services.Where((_, place) => _paths[place]?.Balancers.Contains(writer) != true)],
+        ContainerServices = writer == BalancerNames.Nft ? WithoutEbpf() : null,
     };
+
+    /// <summary>
+    /// One NAT rule in a container makes the kernel track all its connections, so containers get none for services that eBPF balances.
+    /// They need none for addresses outside the subnet either, which only peer clusters use.
+    /// </summary>
+    private List<VipService>? WithoutEbpf() => Paths.Any(path => path.Balancers is [BalancerNames.Ebpf, ..])
+        ? [.. Network.Services.Where((service, place) =>
+            _paths[place]?.Balancers is [BalancerNames.Nft] && service.Addresses.Any(Network.IsInSubnet))]
+        : null;
 }

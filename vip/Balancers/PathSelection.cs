@@ -7,12 +7,13 @@ public static class PathSelection
     public static bool CountsConnections(string scheduler) => scheduler is "lc" or "wlc" or "sed" or "nq";
 
     /// <summary>
-    /// auto: eBPF in front of IPVS where the kernel has it, else in front of nft. A service's own wish and a scheduler that counts
+    /// auto: eBPF in front of the fallback balancer, which is IPVS or nft. A service's own wish and a scheduler that counts
     /// connections come first. A wish that cannot be met falls back and says so: a VIP that works in another way beats none.
     /// </summary>
     /// <param name="defaultBalancer">The node's setting, for services that say auto.</param>
+    /// <param name="fallsBackToNft">See <see cref="VipNetwork.FallsBackToNft"/>.</param>
     public static ServicePath Choose(string networkId, VipService service, IReadOnlyList<IBalancer> writers,
-        string defaultBalancer = BalancerNames.Auto)
+        string defaultBalancer = BalancerNames.Auto, bool fallsBackToNft = false)
     {
         var wish = service.Balancer != BalancerNames.Auto ? service.Balancer : defaultBalancer;
         var because = service.Balancer != BalancerNames.Auto
@@ -48,7 +49,8 @@ public static class PathSelection
             new(networkId, service.Id, names, names.Count == 0 ? $"no balancer can serve this service: {reason}" : reason,
                 degraded || names.Count == 0);
 
-        IReadOnlyList<string> Behind() => Usable(BalancerNames.Ipvs, unmet) ? [BalancerNames.Ipvs]
+        IReadOnlyList<string> Behind() =>
+            Usable(BalancerNames.Ipvs, unmet) && !(fallsBackToNft && Usable(BalancerNames.Nft, unmet)) ? [BalancerNames.Ipvs]
             : Usable(BalancerNames.Nft, unmet, evenIfRefused: true) ? [BalancerNames.Nft] : [];
 
         bool Usable(string name, List<string> reasons, bool evenIfRefused = false)

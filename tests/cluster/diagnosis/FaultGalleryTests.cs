@@ -163,15 +163,15 @@ public sealed class FaultGalleryTests(GalleryCluster world)
         ["a balancer's table is deleted"] = f =>
         {
             f.Freeze(2);
-            f.Do(f.World.Clients[1].Netns, $"nft delete table ip overlaynet-vip-{Cluster.Number(f.World.Vni)}");
-            f.Expect(2, "balancer.table", "web at client2", "--fix");
+            f.Do(f.Node(2).NetworkNamespace(GalleryCluster.Network), $"nft delete table ip overlaynet-vip-{Cluster.Number(f.World.Vni)}");
+            f.Expect(2, "balancer.table", "web", "--fix");
         },
         ["a balancer's element is deleted"] = f =>
         {
             f.Freeze(2);
-            f.Do(f.World.Clients[1].Netns,
+            f.Do(f.Node(2).NetworkNamespace(GalleryCluster.Network),
                 $"nft delete element ip overlaynet-vip-{Cluster.Number(f.World.Vni)} services '{{ {f.World.Vip} }}'");
-            f.Expect(2, "balancer.element", "web at client2", "--fix");
+            f.Expect(2, "balancer.element", "web", "--fix");
         },
         ["the masquerade rule is missing"] = f =>
         {

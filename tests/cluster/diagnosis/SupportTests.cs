@@ -46,7 +46,8 @@ public sealed class SupportTests(GalleryCluster world) : IDisposable
         Assert.Contains(JsonNode.Parse(Text("snapshot.json"))!["services"]!.AsArray(), service => (string)service!["name"]! == "web");
         Assert.NotNull(JsonNode.Parse(Text("doctor.json"))!["checked"]);
         Assert.Contains(JsonNode.Parse(Text("network-app/links.json"))!.AsArray(), link => (string)link!["ifname"]! == "vx0");
-        Assert.Contains("overlaynet-vip-", Text("endpoint-client1/rules.json"), StringComparison.Ordinal);
+        Assert.Contains("overlaynet-vip-", Text("network-app/rules.json"), StringComparison.Ordinal);
+        Assert.NotNull(JsonNode.Parse(Text("endpoint-client1/rules.json"))!["nftables"]);
         Assert.NotEmpty(JsonNode.Parse(Text("network-app/fdb.json"))!.AsArray());
     }
 

@@ -6,9 +6,12 @@ using OverlayNet.Vip.Balancers.Nft;
 
 namespace OverlayNet.ClusterTests.Ebpf;
 
-/// <summary>What users get from <c>auto</c> on a kernel without IPVS: eBPF in front, nft for what it cannot see.</summary>
-public sealed class EbpfConformanceTests() : BalancerConformance(new EbpfBeforeNft())
+/// <summary>What users get from <c>auto</c>: eBPF in front, nft for what it cannot see.</summary>
+public sealed class EbpfConformanceTests : BalancerConformance
 {
+    public EbpfConformanceTests()
+        : base(new EbpfBeforeNft()) => Net.ReceiveVips();
+
     [Fact]
     public void Connections_are_the_first_writers()
     {
@@ -37,9 +40,9 @@ public sealed class EbpfConformanceTests() : BalancerConformance(new EbpfBeforeN
 
         public string? Refuses(VipService service) => _ebpf.Refuses(service) ?? _nft.Refuses(service);
 
-        public BalancerReport Apply(VipConfig config) => Both(_nft.Apply(config), _ebpf.Apply(config));
+        public BalancerReport Apply(VipConfig config) => Both(_nft.Apply(Fallback(config)), _ebpf.Apply(config));
 
-        public BalancerReport Observe(VipConfig config) => Both(_nft.Observe(config), _ebpf.Observe(config));
+        public BalancerReport Observe(VipConfig config) => Both(_nft.Observe(Fallback(config)), _ebpf.Observe(config));
 
         public IReadOnlyList<RealServerStatistics> ReadStatistics(VipConfig config) =>
             [.. _nft.ReadStatistics(config), .. _ebpf.ReadStatistics(config)];
@@ -51,6 +54,9 @@ public sealed class EbpfConformanceTests() : BalancerConformance(new EbpfBeforeN
             // What the test left draining goes with its pins.
             OverlayNet.Kernel.Bpf.BpfFileSystem.RemoveDirectory($"{EbpfBalancer.PinRoot}/{_node}");
         }
+
+        private static VipConfig Fallback(VipConfig config) =>
+            config with { Networks = [.. config.Networks.Select(network => network with { ContainerServices = [] })] };
 
         private static BalancerReport Both(BalancerReport behind, BalancerReport front) => new()
         {

@@ -42,7 +42,19 @@ public sealed partial class DamageTests(WebCluster web, ITestOutputHelper output
     public void The_networks_tables_come_back() => Mended(DeleteTables);
 
     [Fact]
-    public void A_clients_tables_come_back() => Mended(_ => DeleteTables(web.Clients[0].Netns), web.Clients[0].Netns);
+    public void A_clients_tables_come_back()
+    {
+        // Only the nft balancer has tables in containers.
+        web.Cluster.Nodes[0].Cli("service", "update", "--balancer", "nft", "web");
+        try
+        {
+            Mended(_ => DeleteTables(web.Clients[0].Netns), web.Clients[0].Netns);
+        }
+        finally
+        {
+            web.Cluster.Nodes[0].Cli("service", "update", "--balancer", "auto", "web");
+        }
+    }
 
     [Fact]
     public void The_nodes_own_tables_come_back() => Mended(_ => DeleteTables(web.Cluster.Nodes[0].Netns), web.Cluster.Nodes[0].Netns);

@@ -70,6 +70,30 @@ public sealed class ServiceCluster : IDisposable
         return container;
     }
 
+    /// <summary>A namespace behind a container's own NAT, as with Docker in Docker. eBPF does not see its sockets.</summary>
+    public string Nest(Container outer)
+    {
+        Cluster.Script("container", Cluster.Directory, $"{outer.Name}-inner");
+        var inner = $"{outer.Netns}-inner";
+        Commands.AsRootIn(outer.Netns, "sh", "-ec", """
+            ip link add down0 up type veth peer name eth0 netns $0
+            ip address add 172.31.0.1/24 dev down0
+            ip address add fd31::1/64 dev down0 nodad
+            ip address add fe80::31/64 dev down0 nodad
+            ip -n $0 link set eth0 up
+            ip -n $0 address add 172.31.0.2/24 dev eth0
+            ip -n $0 address add fd31::2/64 dev eth0 nodad
+            ip -n $0 route add default via 172.31.0.1
+            ip -n $0 route add default via fd31::1
+            sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
+            nft 'table inet own { chain out { type nat hook postrouting priority 100; iifname down0 masquerade; }; }'
+            """, inner).Succeeded();
+        return inner;
+    }
+
+    public static bool HasBalancerTable(Container container) =>
+        Commands.AsRootIn(container.Netns, "nft", "list", "tables").Succeeded().Output.Contains("overlaynet-", StringComparison.Ordinal);
+
     public Socket Open(string netns, string to, bool udp = false, string? from = null, int timeoutMs = 2000)
     {
         var target = IPEndPoint.Parse(to);

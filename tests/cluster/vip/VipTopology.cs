@@ -8,9 +8,11 @@ namespace OverlayNet.ClusterTests.Vip;
 /// daemon.</summary>
 public sealed class VipTopology : IDisposable
 {
+    private const string BridgeMac = "02:00:00:00:00:01";
     private readonly List<VipContainer> _containers = [];
     private readonly byte _third;
     private int _next = 10;
+    private bool _receivesVips;
 
     /// <param name="third">Third octet of the subnet: equal ones overlap.</param>
     public VipTopology(int vni, byte third = 0)
@@ -19,7 +21,7 @@ public sealed class VipTopology : IDisposable
         Vni = vni;
         Network = new TestNamespace("net");
         Network.Run("sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1", "net.ipv6.conf.default.accept_dad=0");
-        Network.Run("ip", "link", "add", "br0", "address", "02:00:00:00:00:01", "type", "bridge", "forward_delay", "0");
+        Network.Run("ip", "link", "add", "br0", "address", BridgeMac, "type", "bridge", "forward_delay", "0");
         Network.Run("ip", "link", "set", "br0", "up");
         foreach (var address in new[] { Gateway4, NodeAddress4 })
             Network.Run("ip", "addr", "add", $"{address}/24", "dev", "br0");
@@ -41,6 +43,14 @@ public sealed class VipTopology : IDisposable
 
     public IPAddress V6(int host) => IPAddress.Parse($"fd77:0:0:{_third:x}::{host:x}");
 
+    /// <summary>As in an overlay, the network's namespace gets the packets for the VIPs that later containers do not translate.</summary>
+    public void ReceiveVips()
+    {
+        _receivesVips = true;
+        Network.Run("sysctl", "-qew", "net.bridge.bridge-nf-call-iptables=0", "net.bridge.bridge-nf-call-ip6tables=0",
+            "net.ipv4.conf.all.send_redirects=0", "net.ipv4.conf.br0.send_redirects=0");
+    }
+
     public VipContainer AddContainer(string name)
     {
         var host = _next++;
@@ -55,6 +65,8 @@ public sealed class VipTopology : IDisposable
         container.Namespace.Run("ip", "addr", "add", $"{container.Address6}/64", "dev", "eth0", "nodad");
         container.Namespace.Run("ip", "route", "add", "default", "via", Gateway4.ToString());
         container.Namespace.Run("ip", "-6", "route", "add", "default", "via", Gateway6.ToString());
+        foreach (var vip in _receivesVips ? new[] { Vip4, Vip6 } : [])
+            container.Namespace.Run("ip", "neighbour", "add", vip.ToString(), "lladdr", BridgeMac, "dev", "eth0");
         _containers.Add(container);
         return container;
     }

@@ -78,4 +78,36 @@ public sealed class HandoverTests : IDisposable
         Assert.Equal([address], Enumerable.Range(0, 40).Select(_ => _lab.Ask(caller, Web)).Where(answer => answer[0] != "web1")
             .Select(answer => answer[1]).Distinct());
     }
+
+    [Fact]
+    public void Backends_have_IPVS_rules_only_while_a_node_depends_on_IPVS_or_a_connection_needs_them()
+    {
+        _lab.Do("service create --network app --vip 10.65.0.200 --drain 1 --port 80 web");
+        var backend = _lab.Backend("web1", _lab.One, "web");
+        var client = _lab.Cluster.Attach("client", _lab.Two, "app");
+        var inner = _lab.Nest(client);
+        _lab.Reaches(inner, Web, "web1");
+        Assert.False(HasBalancerTable(backend));
+        List<Socket> held = [_lab.Open(inner, Web), _lab.Open(client.Netns, Web)];
+        var settings = File.ReadAllText($"{_lab.Two.Directory}/config.yaml");
+
+        Restart("vip.balancer: ipvs\n");
+        Wait.Until("IPVS delivers the client's address", () => _lab.Ask(inner, Web)[1] == client.Address);
+        held.AddRange(_lab.Open(inner, Web), _lab.Open(client.Netns, Web));
+        Restart("");
+
+        Wait.Until("the backend's NAT entries have expired", () => !Commands.AsRootIn(backend.Netns, "nft", "list", "ruleset").Output
+            .Contains("10.65.0.200", StringComparison.Ordinal), TimeSpan.FromMinutes(2));
+        Assert.All(held, connection => Assert.Equal("web1", Ask(connection)[0]));
+        Assert.Equal("web1", _lab.Ask(inner, Web)[0]);
+        held.ForEach(connection => connection.Dispose());
+        Wait.Until("the backend has no rules", () => !HasBalancerTable(backend));
+
+        void Restart(string setting)
+        {
+            _lab.Two.Stop();
+            File.WriteAllText($"{_lab.Two.Directory}/config.yaml", settings + setting);
+            _lab.Two.Start();
+        }
+    }
 }

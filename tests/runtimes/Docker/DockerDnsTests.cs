@@ -375,6 +375,8 @@ public abstract class DockerDnsScenarios : IDisposable
         var second = $"{_network}-second";
         _cluster.CreateNetwork(second);
         var db = CreateService(second, "db");
+        _cluster.Manager.Cli("service", "update", "--network", second, "--balancer", "nft", "db");
+        _cluster.Manager.Cli("service", "update", "--network", _network, "--balancer", "nft", "api");
         Start("client");
         AddBridgeNeighbour("client");
 

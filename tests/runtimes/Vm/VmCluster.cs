@@ -112,7 +112,7 @@ internal sealed class VmCluster : IDisposable
         }
         Vm.Until("the worker reaches a backend on the machine", () => Remote.Exec("curl", "-4fsS", "-m", "10", "http://web/"));
         var status = JsonSerializer.Deserialize(Vm.Run("overlaynet status --json || true"), OverlayNetJson.Default.StatusReport)!;
-        Assert.Equal(["ipvs", "nft", "ebpf+ipvs"],
+        Assert.Equal(["ipvs", "nft", "ebpf+nft"],
             Balancers.Select(name => status.Services.Single(service => service.Name == $"by-{name}").Balancer));
     }
 

@@ -67,9 +67,10 @@ internal sealed class TaskTranslation
             _lingering.Remove(element);
         if (keep.Count == 0)
         {
+            (_applied, _generation, Idle) = ([], 0, false);
+            if (TranslatedConnections.Exist(netns, network.Subnet4, network.Subnet6))
+                return;
             OwnedTable.Remove(nft, layout.Table);
-            _applied = [];
-            _generation = 0;
             Idle = true;
             return;
         }

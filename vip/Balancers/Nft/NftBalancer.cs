@@ -1,18 +1,19 @@
 using System.Net;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.Vip.Balancers.Ebpf;
 
 namespace OverlayNet.Vip.Balancers.Nft;
 
 /// <summary>
 /// Balances by translating the destination where a connection begins: in the client's own namespace, and in the network's for what the
-/// node itself originates or lets in, and for a container whose own table is not there yet. Servers see the client's address and
-/// their own; nothing is needed at their side.
+/// node itself originates or lets in, for a container whose own table is not there yet, and for what eBPF cannot see. Nothing is
+/// needed at the servers' side.
 /// Design and figures: docs/internals/vip.md.
 /// </summary>
 public sealed class NftBalancer : IBalancer
 {
-    private readonly Dictionary<(string Network, NfFamily Family), NftImage> _images = [];
+    private readonly Dictionary<(string Network, NfFamily Family, bool IsSubset), NftImage> _images = [];
     private readonly Dictionary<string, NftNamespace> _namespaces = [];
     private readonly BackgroundCloser _closer = new();
     private readonly string _prefix;
@@ -98,6 +99,10 @@ public sealed class NftBalancer : IBalancer
         var wanted = new Dictionary<string, List<NftImage>>();
         var unsettled = new HashSet<string>();
         var aliases = MergeAliases(config);
+        // eBPF leaves out some networks of such a container, whose backends must still see its address.
+        var beyondEbpf = config.Networks.SelectMany(network => network.ContainerServices is null ? [] : network.Tasks)
+            .CountBy(task => aliases.GetValueOrDefault(task.NetnsPath, task.NetnsPath))
+            .Where(networks => networks.Value > SocketTables.MaxNetworks).Select(networks => networks.Key).ToHashSet();
         foreach (var network in config.Networks)
         {
             foreach (var (given, isNetwork) in PathsOf(network))
@@ -109,11 +114,9 @@ public sealed class NftBalancer : IBalancer
                     _namespaces[path] = new NftNamespace(path, isNetwork, _closer, _prefix);
                 if (!wanted.TryGetValue(path, out var list))
                     wanted[path] = list = [];
-                foreach (var family in Families)
-                {
-                    if (_images.TryGetValue((network.Id, family), out var image) && (!image.IsEmpty || IsHandedOver(network)))
-                        list.Add(image);
-                }
+                var isSubset = !isNetwork && network.ContainerServices is not null && !beyondEbpf.Contains(path);
+                list.AddRange(Families.Select(family => _images[(network.Id, family, isSubset)])
+                    .Where(image => !image.IsEmpty || isSubset || IsHandedOver(network)));
             }
         }
         var updated = new Dictionary<NftImage, int>();
@@ -190,14 +193,23 @@ public sealed class NftBalancer : IBalancer
         {
             foreach (var family in Families)
             {
-                if (!_images.TryGetValue((network.Id, family), out var image) || image.Vni != network.Vni)
-                    _images[(network.Id, family)] = image = new NftImage(family, network.Vni, network.Entrance);
-                else if (config.Settled.Contains(network.Vni))
-                    continue;
-                said.AddRange(image.Update(network).Select(what => (image, what)));
+                Update(network, family, isSubset: false);
+                if (network.ContainerServices is { } subset)
+                    Update(network with { Services = subset, Tasks = [] }, family, isSubset: true);
+                else
+                    _images.Remove((network.Id, family, true));
             }
         }
         return said;
+
+        void Update(VipNetwork network, NfFamily family, bool isSubset)
+        {
+            if (!_images.TryGetValue((network.Id, family, isSubset), out var image) || image.Vni != network.Vni)
+                _images[(network.Id, family, isSubset)] = image = new NftImage(family, network.Vni, network.Entrance);
+            else if (config.Settled.Contains(network.Vni))
+                return;
+            said.AddRange(image.Update(network).Select(what => (image, what)));
+        }
     }
 
     private static void CountFlows(NftNamespace netns, VipNetwork network,

@@ -41,22 +41,31 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
     internal SyncResult Sync(IReadOnlyList<NftImage> images, bool observe)
     {
         using var netns = Open();
-        var first = !_known;
-        var result = _socket.Use(netns, nft => Sync(netns, nft, images, observe));
+        var hadTables = _held.Count > 0;
+        // A table is emptied before its connections are counted, so that none can begin between the count and the deletion.
+        var result = _socket.Use(netns, nft => Sync(nft, images, observe));
+        if (observe)
+            return result;
+        var unused = _held.Values.Select(held => held.Image)
+            .Where(image => image.IsEmpty && !TranslatedConnections.Exist(netns, image.Subnet)).ToList();
+        if (unused.Count > 0)
+        {
+            var removal = _socket.Use(netns, nft => Sync(nft, [.. images.Except(unused)], observe));
+            result = result with { Written = result.Written + removal.Written, Changes = [.. result.Changes, .. removal.Changes] };
+        }
         // The container's own connection tracking translates what it sends to VIPs.
-        if (first && !observe && images.Any(image => !image.IsEmpty))
+        if (!hadTables && _held.Count > 0)
             netns.Run(() => Sysctl.Read(Sysctl.HalfClosed) is null || Sysctl.Write(Sysctl.HalfClosed, Sysctl.HalfClosedSeconds));
         return result;
     }
 
-    private SyncResult Sync(NetworkNamespace netns, NfTables nft, IReadOnlyList<NftImage> offered, bool observe)
+    private SyncResult Sync(NfTables nft, IReadOnlyList<NftImage> offered, bool observe)
     {
         for (var attempt = 1; ; attempt++)
         {
             var now = nft.Generation();
             var tables = nft.Tables().Where(IsOurs).ToDictionary(table => table.Table, table => table.Handle);
-            var images = offered
-                .Where(image => !image.IsEmpty || (tables.ContainsKey(image.Schema.Table) && HasConnections(netns, image))).ToList();
+            var images = offered.Where(image => !image.IsEmpty || tables.ContainsKey(image.Schema.Table)).ToList();
             var batch = new NfTablesBatch();
             try
             {
@@ -82,14 +91,6 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
                 batch.Dispose();
             }
         }
-    }
-
-    /// <summary>When a namespace loses its last NAT chain, the kernel stops translating the connections that it tracks.</summary>
-    private static bool HasConnections(NetworkNamespace netns, NftImage image)
-    {
-        using var conntrack = Conntrack.Open(netns);
-        return conntrack.List(image.Family).Exists(flow => flow is { HasDestinationNat: true, IsLive: true, Original.Protocol: VipPort.Tcp }
-            && image.Subnet?.Contains(flow.Original.Destination) == true);
     }
 
     private bool IsOurs(NfTableInfo table) =>
@@ -128,8 +129,8 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
             {
                 var what = NftTableWriter.Compare(ref batch, nft, image, IsNetwork);
                 if (batch.Count > before)
-                    changes.Add(
-                        (image, $"{table}: {what}", _known && _held.TryGetValue(table, out var last) && last.Version == image.Version));
+                    changes.Add((image, $"{table}: {what}",
+                        _held.TryGetValue(table, out var last) && last.Image == image && last.Version == image.Version));
             }
         }
         return new SyncResult(updated, batch.Count, changes);

@@ -39,6 +39,15 @@ public sealed class PathSelectionTests
         Assert.True(path.Reason.Contains("the kernel has none", StringComparison.Ordinal) || wish == "nonsense", path.Reason);
     }
 
+    [Theory]
+    [InlineData("auto", "wrr", true, "ebpf,nft")]
+    [InlineData("ebpf", "mh", true, "ebpf,nft")]
+    [InlineData("auto", "wrr", false, "nft")]
+    [InlineData("ipvs", "wrr", true, "ipvs")]
+    [InlineData("auto", "lc", true, "ipvs")]
+    public void While_no_node_depends_on_IPVS_only_services_that_need_it_use_it(string wish, string scheduler, bool ebpf, string path) =>
+        Assert.Equal(path, string.Join(',', Choose(wish, scheduler, ebpf, ipvs: true, fallsBackToNft: true).Balancers));
+
     [Fact]
     public void Without_any_writer_the_path_is_empty_and_says_why()
     {
@@ -73,13 +82,13 @@ public sealed class PathSelectionTests
         Assert.Equal(2, report.Paths.Count);
     }
 
-    private static ServicePath Choose(string wish, string scheduler, bool ebpf, bool ipvs) =>
+    private static ServicePath Choose(string wish, string scheduler, bool ebpf, bool ipvs, bool fallsBackToNft = false) =>
         PathSelection.Choose("n", Service(wish, scheduler),
         [
             new FakeBalancer("nft", BalancerAvailability.Yes),
             new FakeBalancer("ipvs", ipvs ? BalancerAvailability.Yes : Missing),
             new FakeBalancer("ebpf", ebpf ? BalancerAvailability.Yes : Missing),
-        ]);
+        ], fallsBackToNft: fallsBackToNft);
 
     private static VipService Service(string wish, string scheduler) =>
         new() { Id = "s", Name = "web", Addresses = [IPAddress.Parse("10.1.0.2")], Balancer = wish, Scheduler = scheduler };

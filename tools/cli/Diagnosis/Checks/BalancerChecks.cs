@@ -6,8 +6,7 @@ using OverlayNet.Tools.Diagnosis.Trace;
 
 namespace OverlayNet.Tools.Diagnosis.Checks;
 
-/// <summary>Every VIP in every client's balancer, as the nft writer keeps it: table, element, servers; and in the network's, as the ipvs
-/// writer does.</summary>
+/// <summary>Compares each VIP's nftables or IPVS entries with its backends, in the containers and the network's namespace.</summary>
 internal static class BalancerChecks
 {
     private const string Remedy =
@@ -17,63 +16,70 @@ internal static class BalancerChecks
     {
         foreach (var network in input.Networks)
         {
-            var services = input.Node.Snapshot.Services.Where(
-                service => service.NetworkId == network.Network.Id && service.EndpointMode == EndpointMode.Vip
-                    // Servers in other data centres depend on this node's ways there: the daemon compares those itself.
-                    && service.Peering is not { Remotes.Count: > 0 }).ToList();
-            foreach (var (endpoint, reading) in network.Local.Where(local => local.Reading is not null))
+            var vips = (
+                from service in input.Node.Snapshot.Services
+                where service.NetworkId == network.Network.Id && service.EndpointMode == EndpointMode.Vip
+                // Backends in other data centres depend on this node's routes there: the daemon compares those itself.
+                where service.Peering is not { Remotes.Count: > 0 }
+                from vip in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()
+                select new ServiceVip(service, TraceDestination.Of(input.Node.Snapshot, network.Network.Id, vip, input.Node.NodeId),
+                    input.Node.Status?.BalancerOf(service, network.Network.Name))).ToList();
+            var clients = network.Local.Where(local => local.Reading is not null).Select(local => local.Endpoint).ToList();
+            var findings = clients.SelectMany(client => InClient(client, network.Network, vips))
+                .Concat(network.Reading is null ? [] : InNetwork(network, vips, clients.Count > 0));
+            foreach (var finding in findings.OfType<Diagnosed>())
+                yield return finding;
+        }
+    }
+
+    private static IEnumerable<Diagnosed?> InClient(Endpoint client, Network network, List<ServiceVip> vips)
+    {
+        using var netns = NamespaceReading.Open(client.Netns);
+        foreach (var (service, destination, path) in vips.Where(vip => vip.Path is null || BalancerReading.IsInClients(vip.Path)))
+        {
+            var reading = BalancerReading.Of(netns, network, destination.Address);
+            if (path is not null || reading.Known || service.Balancer == BalancerKind.Nft)
+                yield return JudgeNft($"{service.Name} at {client.Name}", client.Netns, destination, reading);
+        }
+    }
+
+    private static IEnumerable<Diagnosed?> InNetwork(NetworkView network, List<ServiceVip> vips, bool hasClients)
+    {
+        using var netns = NamedNamespaces.OpenPinned(network.Netns);
+        foreach (var (service, destination, path) in vips)
+        {
+            if (path is not null && BalancerReading.IsIpvs(path))
             {
-                using var netns = NamespaceReading.Open(endpoint.Netns);
-                foreach (var service in services)
-                {
-                    // ipvs keeps nothing in a client's namespace.
-                    if (Path(input, network, service) is { } path && !path.Contains("nft", StringComparison.Ordinal))
-                        continue;
-                    foreach (var vip in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>())
-                    {
-                        if (Judge(endpoint, service, TraceDestination.Of(input.Node.Snapshot, network.Network.Id, vip, input.Node.NodeId),
-                            BalancerReading.Of(netns, network.Network, vip)) is { } finding)
-                            yield return finding;
-                    }
-                }
+                if (TraceWalk.Balancer(destination, BalancerReading.OfIpvs(netns, destination), path) is { Ok: false } hop
+                    && destination.Backends.Count > 0)
+                    yield return Diagnosed.Error("balancer.ipvs", service.Name,
+                        $"{hop.Message} ({destination.Address} in {network.Netns})", hop.Evidence, Remedy);
             }
-            foreach (var service in services.Where(
-                service => network.Reading is not null && Path(input, network, service) is { } path && BalancerReading.IsIpvs(path)))
+            else if (hasClients && (path?.Contains("nft", StringComparison.Ordinal) ?? !BalancerReading.OfIpvs(netns, destination).Known))
             {
-                using var around = NamedNamespaces.OpenPinned(network.Netns);
-                foreach (var destination in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()
-                    .Select(vip => TraceDestination.Of(input.Node.Snapshot, network.Network.Id, vip, input.Node.NodeId)))
-                {
-                    if (TraceWalk.Balancer(destination, BalancerReading.OfIpvs(around, destination), "ipvs") is { Ok: false } hop
-                        && destination.Backends.Count > 0)
-                        yield return Diagnosed.Error("balancer.ipvs", service.Name,
-                            $"{hop.Message} ({destination.Address} in {network.Netns})", hop.Evidence, Remedy);
-                }
+                yield return JudgeNft(service.Name, network.Netns, destination,
+                    BalancerReading.Of(netns, network.Network, destination.Address));
             }
         }
     }
 
-    /// <summary>What carries a service, as the daemon says; null: it does not answer.</summary>
-    private static string? Path(CheckupInput input, NetworkView network, Service service) =>
-        input.Node.Status?.BalancerOf(service, network.Network.Name);
-
-    public static Diagnosed? Judge(Endpoint client, Service service, TraceDestination destination, BalancerReading reading)
+    private static Diagnosed? JudgeNft(string @object, string netns, TraceDestination destination, BalancerReading reading)
     {
-        var @object = $"{service.Name} at {client.Name}";
         if (reading.Table.Length == 0)
             return Diagnosed.Error("balancer.table", @object,
-                $"{client.Netns} has no nftables load-balancer table, " +
-                    $"so it cannot reach {service.Name} at service VIP {destination.Address}",
+                $"{netns} has no nftables load-balancer table for service VIP {destination.Address}",
                 "there is no nftables table overlaynet-vip-*", Remedy);
         if (!reading.Known)
             return Diagnosed.Error("balancer.element", @object,
-                $"nftables table {reading.Table} in {client.Netns} has no entry for service VIP {destination.Address}",
+                $"nftables table {reading.Table} in {netns} has no entry for service VIP {destination.Address}",
                 "the nftables map 'services' has no element for this address", Remedy);
         var hop = TraceWalk.Balancer(destination, reading, null);
         // Without any backend all may be used, or the last good ones: that is the daemon's decision.
         return hop.Ok || destination.Backends.Count == 0
             ? null
-            : Diagnosed.Error("balancer.servers", @object, $"{hop.Message} ({destination.Address} in {client.Netns})", hop.Evidence,
-                Remedy);
+            : Diagnosed.Error("balancer.servers", @object, $"{hop.Message} ({destination.Address} in {netns})", hop.Evidence, Remedy);
     }
+
+    /// <param name="Path">The service's balancers, as the daemon reports them; null: it does not answer.</param>
+    private sealed record ServiceVip(Service Service, TraceDestination Destination, string? Path);
 }

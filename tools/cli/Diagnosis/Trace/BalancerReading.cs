@@ -6,7 +6,7 @@ using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Tools.Diagnosis.Trace;
 
-/// <summary>The balancer's entry for a VIP, as the kernel has it: of nft in a client's namespace, of ipvs in the network's.</summary>
+/// <summary>The balancer's entry for a VIP, as the kernel has it in a client's or the network's namespace.</summary>
 /// <param name="Table">Name of the table; "" when there is none.</param>
 /// <param name="Known">The table has the VIP.</param>
 /// <param name="Servers">Real servers with the number of turns each gets.</param>
@@ -40,10 +40,14 @@ internal sealed record BalancerReading(string Table, bool Known, IReadOnlyDictio
         string? path)
     {
         if (path is not null)
-            return IsIpvs(path) ? OfIpvs(around, destination) : Of(client, network, destination.Address);
-        var nft = Of(client, network, destination.Address);
-        return nft.Known ? nft : OfIpvs(around, destination) is { Known: true } ipvs ? ipvs : nft;
+            return IsIpvs(path) ? OfIpvs(around, destination) : Of(IsInClients(path) ? client : around, network, destination.Address);
+        return Of(client, network, destination.Address) is { Known: true } own ? own
+            : OfIpvs(around, destination) is { Known: true } ipvs ? ipvs
+            : Of(around, network, destination.Address);
     }
+
+    /// <summary>Behind eBPF, the nft balancer has its table only in the network's namespace.</summary>
+    public static bool IsInClients(string? path) => path == "nft";
 
     public static bool IsIpvs(string path) => path.Split('+').Contains("ipvs");
 

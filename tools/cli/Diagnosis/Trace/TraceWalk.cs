@@ -159,14 +159,15 @@ internal static class TraceWalk
     {
         var service = destination.Service!;
         var isIpvs = path is not null && BalancerReading.IsIpvs(path);
+        var owner = BalancerReading.IsInClients(path) ? "client" : "network";
         if (!reading.Known)
         {
             return Fault("balancer", service.Name, isIpvs
                 ? $"IPVS in the network's namespace has no entry for service VIP {destination.Address}"
-                : $"the client's load balancer has no entry for service VIP {destination.Address}",
+                : $"the {owner}'s load balancer has no entry for service VIP {destination.Address}",
                 reading.Table.Length > 0
                     ? $"the load balancer ({reading.Table}) has no {(isIpvs ? "service" : "element")} for this address"
-                    : isIpvs ? "this kernel has no IPVS" : "there is no nftables table overlaynet-vip-* in the client's namespace",
+                    : isIpvs ? "this kernel has no IPVS" : $"there is no nftables table overlaynet-vip-* in the {owner}'s namespace",
                 "check that the daemon is running ('overlaynet status'); it repairs the load balancer within seconds");
         }
         var wanted = destination.Backends.Select(destination.AddressOf).OfType<IPAddress>().ToHashSet();

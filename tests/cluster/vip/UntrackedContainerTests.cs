@@ -1,0 +1,114 @@
+using System.Net.Sockets;
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Vip.ServiceCluster;
+
+namespace OverlayNet.ClusterTests.Vip;
+
+/// <summary>Containers get no NAT rules for services that eBPF balances. The network's namespace serves what eBPF cannot see.</summary>
+public sealed class UntrackedContainerTests : IDisposable
+{
+    private const string Vip4 = "10.65.0.200", Vip6 = "fd00:65::200", Web = $"{Vip4}:80";
+    private static readonly string[] BothFamilies = [Web, $"[{Vip6}]:80"];
+    private readonly ServiceCluster _lab = new();
+    private readonly Container _backend, _client;
+
+    public UntrackedContainerTests()
+    {
+        _lab.Do($"service create --network app --vip {Vip4} --vip6 {Vip6} --port 80 --port 80/udp web");
+        _backend = _lab.Backend("web1", _lab.One, "web");
+        _client = _lab.Cluster.Attach("client", _lab.Two, "app");
+        Assert.All([_client, _backend], container => Array.ForEach(BothFamilies, web => _lab.Reaches(container.Netns, web, "web1")));
+    }
+
+    public void Dispose() => _lab.Dispose();
+
+    [Fact]
+    public void Nothing_is_tracked_while_sockets_ping_and_raw_sockets_reach_the_service()
+    {
+        const string rawUdp = $"""
+            import socket, struct
+            s = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
+            s.settimeout(20)
+            s.connect(('{Vip4}', 0))
+            s.send(struct.pack('!4H', 4000, 80, 9, 0) + b'?')
+            print(s.recv(999)[28:].decode())
+            """;
+
+        Assert.Equal([_client.Address, _client.Address6], BothFamilies.Select(web => _lab.Ask(_client.Netns, web)[1]));
+        Assert.All([_client, _backend], container =>
+        {
+            Assert.All([Vip4, Vip6], vip => Assert.Contains($"bytes from {vip}", container.Exec("ping", "-nc1", "-W20", vip).Output));
+            Assert.StartsWith("web1 ", Commands.AsRootIn(container.Netns, "python3", "-c", rawUdp).Succeeded().Text);
+            Assert.All([$"{Vip4}:81", $"[{Vip6}]:81"], closed => Assert.Equal(SocketError.ConnectionRefused,
+                Assert.Throws<SocketException>(() => _lab.Open(container.Netns, closed, timeoutMs: 20_000)).SocketErrorCode));
+            Assert.Equal("0", Commands.AsRootIn(container.Netns, "sysctl", "-n", "net.netfilter.nf_conntrack_count").Text);
+        });
+    }
+
+    [Fact]
+    public void A_nested_namespace_reaches_the_service_and_its_udp_flows_follow_the_backends()
+    {
+        var inner = _lab.Nest(_client);
+        Assert.All(BothFamilies, web => Assert.Equal("web1", _lab.Ask(inner, web, timeoutMs: 20_000)[0]));
+        var senders = BothFamilies.Select(web => _lab.Open(inner, web, udp: true)).ToList();
+        senders.ForEach(sender => Follows(sender, "web1"));
+
+        _lab.Backend("web2", _lab.Two, "web");
+        _backend.Remove();
+
+        senders.ForEach(sender => Follows(sender, "web2"));
+        Assert.False(HasBalancerTable(_client));
+    }
+
+    [Fact]
+    public void A_table_stays_until_the_connections_that_it_translated_have_ended()
+    {
+        _lab.Do("service update --balancer nft web");
+        Wait.Until("nftables alone has the service", () => (string?)_lab.Two.CliJson("status")["services"]![0]!["balancer"] == "nft");
+        var held = BothFamilies.Select(web => _lab.Open(_client.Netns, web)).ToList();
+
+        _lab.Do("service update --balancer auto web");
+        Wait.Until("the container's table is empty", () => !Ruleset().Contains(Vip4));
+        _lab.Two.Kill();
+        _lab.Two.Start();
+        _lab.Cluster.Attach("later", _lab.Two, "app");
+
+        Assert.All(held, connection => Assert.Equal("web1", Ask(connection)[0]));
+        held.ForEach(connection => connection.Dispose());
+        Wait.Until("the table is gone", () => !HasBalancerTable(_client));
+    }
+
+    [Fact]
+    public void A_container_has_only_the_services_of_the_nft_balancer_and_doctor_checks_them()
+    {
+        _lab.Do("service create --network app --vip 10.65.0.201 --balancer nft --port 80 other");
+        Wait.Until("the container has the service", () => Ruleset().Contains("10.65.0.201"));
+        Assert.DoesNotContain(Vip4, Ruleset());
+        _client.Exec("ping", "-c1", "-W20", Vip4).Succeeded();
+
+        _lab.Two.Stop();
+        Commands.AsRootIn(_client.Netns, "nft", "flush", "ruleset").Succeeded();
+
+        var report = _lab.Two.TryCli("doctor", "--state", _lab.Two.State).Output;
+        Assert.Contains("other at client", report);
+        Assert.DoesNotContain("web at client", report);
+    }
+
+    [Fact]
+    public void Backends_see_the_address_of_a_container_on_more_networks_than_eBPF_serves()
+    {
+        var addresses = Enumerable.Range(0, 7).Select(n =>
+        {
+            _lab.Do($"network create --subnet 10.66.{n}.0/24 net{n}");
+            _lab.Do($"service create --network net{n} --vip 10.66.{n}.200 --port 80 service{n}");
+            _backend.Attach($"net{n}", $"service{n}");
+            _client.Attach($"net{n}", null, "--ip", $"10.66.{n}.100");
+            _lab.Reaches(_client.Netns, $"10.66.{n}.200:80", "web1");
+            return $"10.66.{n}.100";
+        }).ToList();
+
+        Assert.Equal(addresses, Enumerable.Range(0, 7).Select(n => _lab.Ask(_client.Netns, $"10.66.{n}.200:80")[1]));
+    }
+
+    private string Ruleset() => Commands.AsRootIn(_client.Netns, "nft", "list", "ruleset").Succeeded().Output;
+}
