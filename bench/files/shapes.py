@@ -70,6 +70,7 @@ def oversized() -> dict[str, Case]:
         "lines": ("apply -f", {"input": each(600_000, "k$n: [a]\n")}),
         "objects": ("apply -f", {"input": cluster_files(100_000)["services"]}),
         "nesting": (COMPOSE, {"input": "[" * 1_000_000}),
+        "nesting after 9 MB": (COMPOSE, {"input": "services:\n" + each(400_000, "  s$n:\n    image: x\n") + "x: " + "[" * 70}),
         "aliases": (COMPOSE, {"input": "x-0: &a0 a\n" + each(30, "x-$n: &a$n [*a$before, *a$before]\n")}),
         "variables": (COMPOSE, {"input": "", ".env": "A=a\n" + "A=$A$A\n" * 60}),
         "extends": (COMPOSE, {"input": "services:\n  s0: {}\n" + each(3000, "  s$n: {extends: s$before, labels: {l$n: a}}\n")}),

@@ -155,19 +155,34 @@ public sealed class HclTree
     /// <summary>Reads what follows a backslash, as in Go, and stops at its last character.</summary>
     private string Escaped()
     {
+        var bytes = new List<byte>();
+        for (; ByteOf(_text.AsSpan(_at)) is { } value; _at += 4)
+        {
+            bytes.Add(value);
+            if (_text.AsSpan(_at + 3) is not ['\\', .. var next] || ByteOf(next) is null)
+            {
+                _at += 2;
+                return Encoding.UTF8.GetString([.. bytes]);
+            }
+        }
         var rest = _text.AsSpan(_at);
-        var digits = rest[0] switch { 'x' => 2, 'u' => 4, 'U' => 8, _ => 0 };
+        var digits = rest[0] switch { 'u' => 4, 'U' => 8, _ => 0 };
         if (digits < rest.Length
             && uint.TryParse(rest.Slice(1, digits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var code))
         {
             _at += digits;
             return Rune.IsValid(code) ? new Rune(code).ToString() : $"{(char)code}";
         }
-        if (rest is not [>= '0' and <= '3', >= '0' and <= '7', >= '0' and <= '7', ..])
-            return $"{("abfnrtv".IndexOf(rest[0]) is >= 0 and var control ? "\a\b\f\n\r\t\v"[control] : rest[0])}";
-        _at += 2;
-        return $"{(char)Convert.ToByte(rest[..3].ToString(), 8)}";
+        return $"{("abfnrtv".IndexOf(rest[0]) is >= 0 and var control ? "\a\b\f\n\r\t\v"[control] : rest[0])}";
     }
+
+    /// <summary>A hexadecimal or octal escape, which stands for one byte of UTF-8.</summary>
+    private static byte? ByteOf(ReadOnlySpan<char> escape) => escape switch
+    {
+        ['x', var high, var low, ..] when char.IsAsciiHexDigit(high) && char.IsAsciiHexDigit(low) => Convert.FromHexString(escape[1..3])[0],
+        [>= '0' and <= '3', >= '0' and <= '7', >= '0' and <= '7', ..] => Convert.ToByte(escape[..3].ToString(), 8),
+        _ => null,
+    };
 
     /// <summary><c>&lt;&lt;END</c> up to a line with that word; with a hyphen, indented.</summary>
     private string Heredoc()

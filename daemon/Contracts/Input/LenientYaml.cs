@@ -1,5 +1,4 @@
 using System.Text;
-using System.Text.RegularExpressions;
 
 namespace OverlayNet.Contracts.Input;
 
@@ -7,7 +6,7 @@ namespace OverlayNet.Contracts.Input;
 /// Compose's YAML parser accepts more than YamlDotNet: any indentation inside brackets and quotes, a comment without a space before it,
 /// a plain <c>-</c> in brackets, the escape <c>\'</c>, and blank lines with any whitespace. This rewrites them, and keeps the line numbers.
 /// </summary>
-internal sealed partial class LenientYaml(string text)
+internal sealed class LenientYaml(string text, YamlOutline? outline)
 {
     private const int MinRoom = 1 << 16;
     private readonly StringBuilder _result = new();
@@ -17,7 +16,11 @@ internal sealed partial class LenientYaml(string text)
     private int _parent = -1;
 
     /// <returns>Null: there is nothing to rewrite, or a bracket or quote is not closed.</returns>
-    public static string? Rewrite(string text) => new LenientYaml(text + '\n').Read();
+    public static string? Rewrite(string text) => new LenientYaml(text + '\n', null).Read();
+
+    /// <summary>Reports the structure, up to the first bracket or quote that is not closed.</summary>
+    /// <exception cref="InputException">It exceeds a limit.</exception>
+    public static void Skim(string text, YamlOutline outline) => new LenientYaml(text + '\n', outline).Read();
 
     private string? Read()
     {
@@ -29,10 +32,15 @@ internal sealed partial class LenientYaml(string text)
                 Remove(rest.Length - blank.Length);
             else if (rest[0] is ' ' or '\t')
                 _at++;
-            else if (rest[0] is '\n' or '#' || (column == 0 && rest is ['-', '-', '-', ..] or ['.', '.', '.', ..] or ['%', ..]))
+            else if (rest[0] is '\n' or '#')
                 NextLine();
+            else if (column == 0 && rest is ['-', '-', '-', ..] or ['.', '.', '.', ..] or ['%', ..])
+            {
+                outline?.BeginDocument();
+                NextLine();
+            }
             else if (rest is ['-' or '?', ' ' or '\n', ..])
-                (_parent, _at) = (column, _at + 1);
+                BeginEntry(column, _at + 1, isDash: rest[0] == '-');
             else if (rest[0] is '&' or '!')
                 _at += rest.IndexOfAny(" \t\n");
             else if (rest[0] is not ('"' or '\'' or '[' or '{'))
@@ -40,7 +48,7 @@ internal sealed partial class LenientYaml(string text)
             else if (!ReadEnclosed())
                 return null;
             else if (text.AsSpan(_at).TrimStart(' ') is [':', .. var value])
-                (_parent, _at) = (column, text.Length - value.Length);
+                BeginEntry(column, text.Length - value.Length);
             // As after a missing quote. The strict parser's error is nearer to the cause.
             else if (text.AsSpan(_at).TrimStart(" \t")[0] is not ('\n' or '#'))
                 return null;
@@ -48,18 +56,28 @@ internal sealed partial class LenientYaml(string text)
         return _copied == 0 ? null : _result.Append(text.AsSpan(_copied..^1)).ToString();
     }
 
+    private void BeginEntry(int column, int valueAt, bool isDash = false)
+    {
+        outline?.BlockEntry(_at, column, isDash);
+        (_parent, _at) = (column, valueAt);
+    }
+
     /// <summary>Reads a key, or a plain value or block of text with all its lines.</summary>
     private void ReadPlain(int column)
     {
-        var end = PlainEnd().Match(text, _at).Index;
+        var end = _at;
+        while (text.AsSpan(end) is not (['\n', ..] or [':', ' ' or '\t' or '\n', ..] or [' ' or '\t', '#', ..]))
+            end++;
         if (text[end] == ':')
         {
             Insert(end, text[_at] == '*' ? " " : "");
-            (_parent, _at) = (column, end + 1);
+            BeginEntry(column, end + 1);
             return;
         }
         var isBlock = text[_at] is '|' or '>';
         Insert(_at, isBlock && column == _parent ? " " : "");
+        if (isBlock && text.AsSpan(_at + 1).TrimStart("+-123456789") is ['#', ..] comment)
+            Insert(text.Length - comment.Length, " ");
         for (NextLine(); isBlock && _at < text.Length && text[_at + Indentation()] == '\n'; NextLine())
             Remove(Indentation());
         while (_at < text.Length && Indentation() is var width && (width > _parent || text[_at + width] == '\n'))
@@ -100,6 +118,8 @@ internal sealed partial class LenientYaml(string text)
 
         void Close()
         {
+            if (quote == '\0')
+                outline?.Close();
             (depth, quote, previous) = (quote == '\0' ? depth - 1 : depth, '\0', ']');
             Insert(_at, text[_at] == '#' ? " " : "");
         }
@@ -107,8 +127,19 @@ internal sealed partial class LenientYaml(string text)
         void Take(char letter)
         {
             var beginsValue = previous is '[' or '{' or ',' or ':';
+            if (depth > 0 && previous is '[' or '{' or ',')
+                outline?.Entry(_at - 1);
+            if (beginsValue && letter is '&' or '!')
+            {
+                // The value itself follows its anchor or tag.
+                (_at, previous) = (_at + text.AsSpan(_at).IndexOfAny(" \t\n,]}"), ':');
+                return;
+            }
             if (letter is '[' or '{')
+            {
+                outline?.Open(_at - 1);
                 depth++;
+            }
             else if (beginsValue && letter is '"' or '\'')
                 quote = letter;
             else if (beginsValue && letter == '-' && text[_at] is ',' or ']' or '}')
@@ -141,7 +172,4 @@ internal sealed partial class LenientYaml(string text)
         _result.Append(text.AsSpan(_copied..position)).Append(addition);
         _copied = position;
     }
-
-    [GeneratedRegex(@":[ \t\n]|[ \t]#|\n")]
-    private static partial Regex PlainEnd();
 }

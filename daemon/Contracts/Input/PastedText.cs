@@ -44,6 +44,8 @@ public static class PastedText
             else if (line.IndexOfAny(All) is >= 0 and var at && !line[..at].ContainsAny('#', '!') && (lines.Contains(number)
                 || (Invisible.Contains(line[at]) && (isNear || line[..at].TrimStart() is [] or ['-'] or [.., ':']))))
                 causes.Add(Describe(new Place(file, number, at + 1), line[at]));
+            else if (areErrors && lines.Contains(number) && line.LastIndexOf('\t') is > 0 and var tab && line[..tab].Count('"') % 2 == 1)
+                causes.Add(new Problem(new Place(file, number, tab + 1), "this line has a tab inside quotation marks", "remove the tab"));
             if (causes.Count == MaxCauses)
                 break;
         }

@@ -26,7 +26,8 @@ public static class TextFile
                 throw new InputException(new Place(place.File, bytes[..(bytes.LastIndexOf((byte)0) + 1)].Count((byte)'\n') + 1, 1),
                     "the file changes from UTF-16 to UTF-8 here", "save all of it as UTF-8");
             // 'cat' leaves the byte-order marks of later files at the start of a line.
-            return SavedText.Read(bytes.ToArray()).Replace("\r\n", "\n", StringComparison.Ordinal).Replace('\r', '\n')
+            return SavedText.Read(bytes.ToArray()).Replace("\r\r\n", "\n", StringComparison.Ordinal)
+                .Replace("\r\n", "\n", StringComparison.Ordinal).Replace('\r', '\n')
                 .Replace("\n\ufeff", "\n", StringComparison.Ordinal).TrimStart('\ufeff');
         }
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException or ArgumentException)

@@ -39,6 +39,9 @@ internal sealed class YamlIndentation
     public Place PlaceOf(int line, int column) =>
         new(_file, line, Math.Max(1, column - (_isConverted ? _tabbed.GetValueOrDefault(line) : 0)));
 
+    /// <summary>The same for an offset, by scanning the text before it.</summary>
+    public Place PlaceOf(int offset) => PlaceOf(Text.AsSpan(0, offset).Count('\n') + 1, offset - Text.AsSpan(0, offset).LastIndexOf('\n'));
+
     /// <returns>Null: the line is not indented with a tab, or all are.</returns>
     public Problem? TabIn(int line) => _isConverted || !_tabbed.ContainsKey(line)
         ? null

@@ -11,6 +11,8 @@ public readonly record struct YamlOptions(bool AcceptsTabs = false, InputLimit? 
 /// <summary>YAML, and so JSON, as a tree with places. Aliases and merge keys are resolved, and duplicate keys are reported.</summary>
 public sealed class YamlTree
 {
+    // The parser reads only about 2 MB a second. Longer texts are skimmed first, so that a limit near their end is found at once.
+    private const int MaxUnskimmed = 1 << 18;
     private readonly List<Problem> _problems;
     private readonly InputBudget _budget;
     private readonly YamlIndentation _indentation;
@@ -34,6 +36,8 @@ public sealed class YamlTree
     public static List<FileNode> Read(string file, string text, InputBudget budget, List<Problem> problems, YamlOptions options = default)
     {
         var (indentation, known) = (new YamlIndentation(file, text), problems.Count);
+        if (text.Length > MaxUnskimmed)
+            LenientYaml.Skim(indentation.Text, new YamlOutline(options.Entries, indentation.PlaceOf));
         var (documents, error) = new YamlTree(indentation, indentation.Text, budget, problems, options).Documents();
         if (error is not null && LenientYaml.Rewrite(indentation.Text) is { } strict)
         {

@@ -30,6 +30,10 @@ public sealed class ImportedNameTests : ReaderFixture
         NamesIn(Accepted("consul-hcl", """service { name = "db primary" } service { name = "db" tags = ["primary"] }""")));
 
     [Fact]
+    public void A_hexadecimal_number_is_renamed() =>
+        Assert.Equal(["lan", "service-0x10"], NamesIn(Accepted("consul-hcl", """service { name = "0x10" }""")));
+
+    [Fact]
     public void A_valid_name_stays_with_its_service() =>
         Assert.Equal(["lan", "a-b-2", "a-b"], NamesIn(Accepted("consul-hcl", """service { name = "a.b" } service { name = "a-b" }""")));
 

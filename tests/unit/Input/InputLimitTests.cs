@@ -146,4 +146,44 @@ public sealed class InputLimitTests : ReaderFixture
     [Fact]
     public void A_firewall_in_JSON_has_the_same_limits() =>
         AssertRefused("iptables", "{\"nftables\":\n" + new string('[', 200), 2, "the limit of 64 levels");
+
+    [Theory]
+    [InlineData("x-a:\n", "  k#: {a: b, c: [d, e]}\n", "")]
+    [InlineData("x-a:\n", "- k#: 'a, [b'\n", "x-b: c")]
+    [InlineData("x-a: [\n", "  &a# \"[#, b\",\n", "  ]")]
+    [InlineData("{\"x-a\": {\n", "\"k#\":[1, 2],\n", "}}")]
+    public void A_long_list_or_mapping_is_refused_before_it_is_parsed_and_only_past_the_limit(string head, string item, string tail)
+    {
+        var (within, past) = (TextOf(InputLimit.Entries.Max), TextOf(InputLimit.Entries.Max + 1));
+
+        Assert.InRange(Allocated(() => AssertRefused("cluster", past, InputLimit.Entries.Max + 2, "32,768 entries")), 0, 12 * past.Length);
+        Accepted("cluster", within);
+
+        string TextOf(int count) => head + Each(count, n => item.Replace("#", $"{n}")) + tail;
+    }
+
+    [Theory]
+    [InlineData("[")]
+    [InlineData("- ")]
+    public void Deep_nesting_at_the_end_of_a_long_file_is_refused_before_it_is_parsed(string open)
+    {
+        var text = $"services:\n{Each(30_000, n => $"  s{n}: {{image: a}}\n")}x-a:\n  {Each(70, _ => open)}";
+
+        Assert.InRange(Allocated(() => AssertRefused("compose", text, 30_003, "64 levels")), 0, 12 * text.Length);
+    }
+
+    [Fact]
+    public void Sequences_that_multiply_are_refused_before_they_are_written_out()
+    {
+        const string text = "~SEQ(A, 2000) ~SEQ(B, 2000) line $A $B";
+
+        Assert.InRange(Allocated(() => AssertRefused("keepalived", text, 1, "1,000,000 values")), 0, 4 << 20);
+    }
+
+    private static long Allocated(Action action)
+    {
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        action();
+        return GC.GetAllocatedBytesForCurrentThread() - before;
+    }
 }

@@ -15,7 +15,7 @@ public sealed class SavedFileTests : ReaderFixture
         {
             Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode, new UnicodeEncoding(false, false), Encoding.UTF32, Encoding.Latin1,
         })
-            Assert.All(["\n", "\r\n", "\r"], ending => Assert.Equal(clean, Read(format, text.Replace("\n", ending), encoding)));
+            Assert.All(["\n", "\r\n", "\r", "\r\r\n"], ending => Assert.Equal(clean, Read(format, text.Replace("\n", ending), encoding)));
         Assert.Equal(clean, Read(format, text.Replace("\n", "\n\ufeff")));
     }
 
@@ -45,6 +45,7 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("compose", "services:\n  web:\n\timage: a")]
     [InlineData("configuration", "node:\n  name: a\n\tdc: b")]
     [InlineData("consul-json", "{\n\n\"name\": \"a\tb\"}")]
+    [InlineData("compose", "services:\n  a:\n    ports: [\"80\t:80\"]")]
     public void A_tab_is_named(string format, string text) => AssertRefused(format, text, 3, " tab");
 
     [Fact]
@@ -107,6 +108,11 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("compose", "services:\n  a:\n    command:\n    |\n      a\n# c\n\t\n    expose: [80,#c\n      81]", "[80, 81]")]
     [InlineData("cluster", "x-k: &k k\nnetworks:\n  a:\n    labels:\n      *k: \"it\\'s\"", "it's")]
     [InlineData("consul-json", """{"name": "a", "kind": "typical", "port": 80, "meta": {"k": null, "l": "v"}}""", "meta=k=,")]
+    [InlineData("compose", "services: {a: {expose: [0120, 0x51, 8_2, 83.0, 0o124, '085']}}", "[80, 81, 82, 83, 84, 85]")]
+    [InlineData("compose", "services:\n  a:\n    command: >-#c\n      a\n    x-a: [&x \"a]\",\n    b]\n    expose: [80]", "[80]")]
+    [InlineData("compose", "services: {a: {labels: {k: '${UNSET:-a{b}'}, expose: [80]}}", "[80]")]
+    [InlineData("consul-hcl", """service { name = "a" tags = ["\xc3\xa9\303\251\u00e9"] }""", "ééé")]
+    [InlineData("cluster", "networks: {a: {labels: [{k: v, l: w}]}}", "l: w")]
     public void Unusual_but_valid_syntax_is_read(string format, string text, string expected) =>
         Assert.Contains(expected, Accepted(format, text));
 
@@ -114,7 +120,8 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("ab'cd", "ab'cd")]
     [InlineData(@"ab\cd", @"ab\cd")]
     [InlineData("'abcd'", "'abcd'")]
-    [InlineData("a}b{c", "a}b{c")]
+    [InlineData("\"a}b{c\"", "a}b{c")]
+    [InlineData("a$b} track_interface {", "a$b")]
     [InlineData("\"a b\\c\"", @"a b\c")]
     public void A_password_is_read_as_keepalived_reads_it(string written, string expected) => Assert.Equal(expected,
         Tools.Files.ClusterFileTests.Read(Accepted("keepalived", "vrrp_instance a {\ninterface e\nvirtual_router_id 1\n" +
@@ -127,6 +134,7 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("consul-hcl", "service { name = \"a\" port = 80 }\nservice { name = \"a\" port = 81 }", "the ID 'a'")]
     [InlineData("consul-json", "\n[]", "JSON value")]
     [InlineData("keepalived", "virtual_server 10.0.0.1 80 {\nreal_server 10.0.0.010 80\n}", "not an IP address")]
+    [InlineData("cluster", "networks:\n  a: {labels: {'a=b': c}}", "contains '='")]
     public void What_the_files_own_program_would_not_use_is_named(string format, string text, string expected) =>
         Assert.Matches($"input:2:.*{expected}", Read(format, text).Messages);
 
@@ -136,11 +144,39 @@ public sealed class SavedFileTests : ReaderFixture
         Directory.CreateDirectory(PathOf("consul.d"));
         Write("consul.d/.web.json", """{"service": {"name": "web", "address": "192.0.2.9", "port": 80}}""");
         Write("consul.d/._web.json", "\0attributes");
+        Write("consul.d/old.JSON", "{");
         File.CreateSymbolicLink(PathOf("consul.d/.#web.json"), "lock");
 
         var (code, output, _) = await Tools.Cli.Run(["--socket", PathOf("absent.sock"), "import", "consul", PathOf("consul.d")]);
 
         Assert.Equal(0, code);
         Assert.Contains("192.0.2.9:80", output);
+    }
+
+    [Theory]
+    [InlineData("include address.inc")]
+    [InlineData("~SEQ(I, 1, 2) 10.0.0.${I}")]
+    [InlineData("~LST({I}, {1}, {2}) 10.0.0.${I}")]
+    [InlineData("@host 10.0.0.1")]
+    [InlineData("@other 10.0.0.2 }\n10.0.0.1")]
+    [InlineData("$A=10.0.0.1\n$A")]
+    public void What_follows_a_brace_is_a_line_of_its_own_to_keepalived(string line)
+    {
+        const string head = "vrrp_instance a {\ninterface e\nvirtual_router_id 1\nvirtual_ipaddress {";
+        Write("address.inc", "10.0.0.1");
+
+        Assert.Equal(Accepted("keepalived", $"{head}\n{line}\n}}}}"), Accepted("keepalived", $"{head} {line}\n}}}}"));
+    }
+
+    [Theory]
+    [InlineData("{expose: [81]}", "[80, 81, 82]")]
+    [InlineData("{expose: !override [81]}", "[81, 82]")]
+    [InlineData("!override {expose: [81]}", "[81, 82]")]
+    [InlineData("null", "[80, 82]")]
+    public void The_documents_of_an_extended_file_are_merged(string second, string ports)
+    {
+        Write("base.yaml", $"services: {{b: {{expose: [80]}}}}\n---\nservices: {{b: {second}}}");
+
+        Assert.Contains(ports, Accepted("compose", "services: {a: {extends: {file: base.yaml, service: b}, expose: [82]}}"));
     }
 }

@@ -220,6 +220,15 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
                 Problems.Add(
                     new Problem(text.Place, $"'{text.Text}' is neither true nor false", $"write '{setting.Key}: true', or leave it out"));
         }
+        void AddPairs(MapNode pairs)
+        {
+            foreach (var entry in pairs.Entries)
+            {
+                if (option.Name == "--label" && entry.Key.Contains('=', StringComparison.Ordinal))
+                    Problems.Add(new Problem(entry.Place, $"the label key '{entry.Key}' contains '='", "write 'KEY: VALUE'"));
+                Add(entry.Value, $"{entry.Key}=");
+            }
+        }
         switch (setting.Value)
         {
             // As if it were not there.
@@ -227,11 +236,15 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
                 break;
             case ListNode list when FileSection.IsList(option):
                 foreach (var item in list.Items)
-                    Add(Joined(item, FileSection.IsNamed(option)));
+                {
+                    if (item is MapNode pairs && option.Name == "--label")
+                        AddPairs(pairs);
+                    else
+                        Add(Joined(item, FileSection.IsNamed(option)));
+                }
                 break;
             case MapNode map when FileSection.IsNamed(option):
-                foreach (var entry in map.Entries)
-                    Add(entry.Value, $"{entry.Key}=");
+                AddPairs(map);
                 break;
             default:
                 Add(setting.Value);

@@ -23,7 +23,7 @@ internal sealed class ImportedNames(string kind, Imported into, bool keepUndersc
     {
         var stem = string.Join('-',
             DnsLabel.From($"{original} {suffix}", keepUnderscores, int.MaxValue).Split('-', StringSplitOptions.RemoveEmptyEntries));
-        stem = DnsLabel.From(stem == "tasks" || stem.All(char.IsAsciiDigit) ? $"{kind}-{stem}" : stem, keepUnderscores, MaxStem);
+        stem = DnsLabel.From(IsForbidden(stem) ? $"{kind}-{stem}" : stem, keepUnderscores, MaxStem);
         var label = stem;
         while ((label != original && Reserved.Contains(label)) || !_taken.Add(label))
         {
@@ -36,11 +36,15 @@ internal sealed class ImportedNames(string kind, Imported into, bool keepUndersc
                 : suffix.Length > 0 ? "another one has the same name"
                 : original.Contains("--", StringComparison.Ordinal) && DnsLabel.From(original, keepUnderscores, MaxStem) == original
                     ? "an import joins repeated hyphens"
-                : original == "tasks" || original.All(char.IsAsciiDigit) ? "'tasks' and plain numbers cannot be names"
+                : IsForbidden(original) ? "'tasks' and plain numbers cannot be names"
                 : $"a name must be a lower-case DNS label of at most {MaxStem} characters";
             into.Rename(place, $"'{original}'", label, reason);
         }
         _originals.Add(original);
         return label;
     }
+
+    /// <summary>Resolvers take a decimal or hexadecimal number for an address.</summary>
+    private static bool IsForbidden(string name) =>
+        name == "tasks" || name.All(char.IsAsciiDigit) || (name is ['0', 'x', _, ..] && name.Skip(2).All(char.IsAsciiHexDigit));
 }

@@ -3,11 +3,11 @@ using OverlayNet.Contracts.Input;
 namespace OverlayNet.Tools.Import.Compose;
 
 /// <summary>Resolves <c>extends</c> in one project. Each file and each service is resolved once, however many others use it.</summary>
-/// <param name="readServices">The <c>services</c> of a file as they are written. The place names the file.</param>
-internal sealed class ComposeExtends(Func<string, Place, MapNode> readServices, ComposeSchema schema,
+/// <param name="readServices">A file's services as its documents define them, by name. The place names the file.</param>
+internal sealed class ComposeExtends(Func<string, Place, ILookup<string, FileNode>> readServices, ComposeSchema schema,
     InputBudget budget, List<Problem> problems)
 {
-    private readonly Dictionary<MapNode, Definition> _inFiles = new(ReferenceEqualityComparer.Instance);
+    private readonly Dictionary<(ILookup<string, FileNode> File, string Name), Definition?> _inFiles = [];
     private readonly Dictionary<MapNode, MapNode> _resolved = new(ReferenceEqualityComparer.Instance);
 
     /// <param name="Siblings">The services of its document; null: they are looked up in its file.</param>
@@ -64,10 +64,20 @@ internal sealed class ComposeExtends(Func<string, Place, MapNode> readServices, 
 
     private Definition? InFile(string path, string name, Place referrer)
     {
-        if (readServices(path, referrer).Map(name) is not { } service)
-            return null;
-        var directory = Path.GetDirectoryName(Path.GetFullPath(path))!;
-        return _inFiles.GetValueOrDefault(service)
-            ?? (_inFiles[service] = new Definition(name, schema.ReadService(service), null, directory));
+        var services = readServices(path, referrer);
+        if (_inFiles.TryGetValue((services, name), out var known))
+            return known;
+        var parts = new List<MapNode>();
+        foreach (var part in services[name])
+        {
+            if (part.Tag is ComposeMerge.Reset or ComposeMerge.Override)
+                parts.Clear();
+            if (part.Tag != ComposeMerge.Reset && part is MapNode or TextNode { IsNothing: true })
+                parts.Add(schema.ReadService(part as MapNode ?? new MapNode(part.Place, [])));
+        }
+        // The tags of a single definition stay, because they apply to the service that it extends in turn.
+        var service = parts.Count > 1 ? ComposeMerge.MergeAll(parts[0].Place, parts, budget) : parts.SingleOrDefault();
+        return _inFiles[(services, name)] =
+            service is null ? null : new Definition(name, service, null, Path.GetDirectoryName(Path.GetFullPath(path))!);
     }
 }

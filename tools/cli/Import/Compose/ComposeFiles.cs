@@ -7,7 +7,7 @@ namespace OverlayNet.Tools.Import.Compose;
 internal sealed class ComposeFiles(Imported notes, List<Problem> problems)
 {
     private readonly Dictionary<string, List<MapNode>> _documents = [];
-    private readonly Dictionary<List<MapNode>, MapNode> _services = [];
+    private readonly Dictionary<List<MapNode>, ILookup<string, FileNode>> _services = [];
     private readonly HashSet<MapNode> _included = new(ReferenceEqualityComparer.Instance);
     private readonly Dictionary<(object Inherited, string Source), IReadOnlyDictionary<string, string>> _variables = [];
 
@@ -49,11 +49,11 @@ internal sealed class ComposeFiles(Imported notes, List<Problem> problems)
         }), notes.Input.Budget);
     }
 
-    private MapNode ServicesOf(string file, Place referrer)
+    private ILookup<string, FileNode> ServicesOf(string file, Place referrer)
     {
         var documents = Parse(file, referrer);
-        return _services.GetValueOrDefault(documents) ?? (_services[documents] = new MapNode(referrer,
-            [.. documents.SelectMany(document => document.Map("services")?.Entries ?? []).Where(entry => entry.Value is MapNode)]));
+        return _services.GetValueOrDefault(documents) ?? (_services[documents] =
+            documents.SelectMany(document => document.Map("services")?.Entries ?? []).ToLookup(entry => entry.Key, entry => entry.Value));
     }
 
     private MapNode? Include(FileNode include, string directory, IReadOnlyDictionary<string, string> variables)

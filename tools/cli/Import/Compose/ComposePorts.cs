@@ -1,11 +1,13 @@
+using System.Globalization;
 using System.Net;
+using System.Text.RegularExpressions;
 using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Import.Docker;
 
 namespace OverlayNet.Tools.Import.Compose;
 
 /// <summary>Reads a Compose service's <c>ports</c>, in short and long syntax, and its <c>expose</c>.</summary>
-internal static class ComposePorts
+internal static partial class ComposePorts
 {
     /// <summary>Of two entries for the same mapping, the later one counts.</summary>
     public static List<SourcePort> Published(MapNode service, List<Problem> problems) =>
@@ -18,7 +20,7 @@ internal static class ComposePorts
     public static List<string> Exposed(MapNode service, Imported into)
     {
         var ports = new List<string>();
-        foreach (var (place, text, _) in service.List("expose").OfType<TextNode>())
+        foreach (var (place, text) in service.List("expose").OfType<TextNode>().Select(node => (node.Place, TextOf(node))))
         {
             if (Short(place, text) is not { } port)
                 into.Note(place, $"'{text}' is not a port, so it is not imported", "write PORT or PORT/PROTOCOL");
@@ -31,8 +33,8 @@ internal static class ComposePorts
     private static SourcePort? Parse(FileNode entry, List<Problem> problems)
     {
         var port = entry is MapNode map
-            ? Create(map.Place, map.Text("host_ip") ?? "", map.Text("published") ?? "", map.Text("target"), map.Text("protocol") ?? "")
-            : Short(entry.Place, ((TextNode)entry).Text);
+            ? Create(map.Place, map.Text("host_ip") ?? "", TextOf(map["published"]), TextOf(map["target"]), map.Text("protocol") ?? "")
+            : Short(entry.Place, TextOf(entry));
         if (port is not null)
             return port with { IsHostMode = (entry as MapNode)?.Text("mode")?.ToLowerInvariant() == "host" };
         problems.Add(new Problem(entry.Place, $"{(entry is TextNode text ? $"'{text.Text}'" : "this entry")} is not a valid port mapping",
@@ -60,4 +62,17 @@ internal static class ComposePorts
             ? new SourcePort(place, parsed?.ToString(), outside, inside, protocol)
             : null;
     }
+
+    /// <summary>Without quotes, Compose's YAML parser reads 0x50, 0120, 0o120, 8_0 and 80.0 as the number 80.</summary>
+    private static string TextOf(FileNode? node)
+    {
+        if (node is not TextNode { IsQuoted: false, Text: [not '_', ..] text }
+            || Number().Match(text.Replace("_", "", StringComparison.Ordinal)) is not { Success: true, Groups: var groups })
+            return (node as TextNode)?.Text ?? "";
+        var (digits, radix) = groups[1].Success ? (groups[1], 16) : groups[2].Success ? (groups[2], 8) : (groups[3], 10);
+        return Convert.ToInt32(digits.Value, radix).ToString(CultureInfo.InvariantCulture);
+    }
+
+    [GeneratedRegex(@"^\+?(?:0[xX]([0-9a-fA-F]{1,7})|0[oO]?([0-7]{1,9})|([0-9]{1,9})(?:\.0*)?)$")]
+    private static partial Regex Number();
 }

@@ -98,7 +98,7 @@ internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> value
         return length;
     }
 
-    /// <summary>The brace that closes one, others within it counted.</summary>
+    /// <summary>The matching closing brace. If the braces do not balance, Compose takes the last one.</summary>
     private static int End(string text, int open)
     {
         var depth = 0;
@@ -108,6 +108,6 @@ internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> value
             if (depth == 0)
                 return at;
         }
-        return -1;
+        return text.LastIndexOf('}') is var last && last > open ? last : -1;
     }
 }

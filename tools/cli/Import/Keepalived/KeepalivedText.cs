@@ -70,7 +70,7 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
     }
 
     /// <param name="depth">The number of includes, sequences and parameters that the line comes from.</param>
-    private void Take(Place place, string line, int depth)
+    private void Take(Place place, string line, int depth, long rounds = 1)
     {
         if (Conditional(line) is not { } text || text.Length == 0)
             return;
@@ -78,20 +78,32 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
         if (text[0] == '$' && Definition().Match(text) is { Success: true } definition)
             _parameters[definition.Groups[1].Value] = definition.Groups[2].Value.Trim();
         else if (text.StartsWith("~SEQ", StringComparison.Ordinal) || text.StartsWith("~LST", StringComparison.Ordinal))
-            Repeat(place, text, depth);
+            Repeat(place, text, depth, text.Length == line.Length ? rounds : 1);
         else if (Substitute(place, text, depth) is var replaced && replaced != text)
             TakeReplacement(place, replaced, depth + 1);
         else if (text[0] == 'i' && Include().Match(text) is { Success: true } include)
             IncludeAll(place, include.Groups[1].Value.Trim('"'), depth);
+        else if (DirectiveAfterBrace(text) is > 0 and var start)
+        {
+            Add(place, text[..start]);
+            _budget.Repeat(place, 1, text.Length - start);
+            Take(place, text[start..].TrimStart(), depth + 1);
+        }
         else
             Add(place, text);
     }
 
+    /// <summary>keepalived reads what follows a brace as a line of its own.</summary>
+    /// <returns>The offset of a condition, sequence, definition or include there; 0: there is none.</returns>
+    private static int DirectiveAfterBrace(string line) => line.AsSpan(..^1).ContainsAny('{', '}')
+        ? LineSyntax.Parts(line).FirstOrDefault(part => part.Start > 0 && Directive().IsMatch(part.Text)).Start
+        : 0;
+
     private void TakeReplacement(Place place, string lines, int depth)
     {
         _budget.Repeat(place, lines.AsSpan().Count('\n'), lines.Length);
-        foreach (var line in lines.Split('\n', StringSplitOptions.TrimEntries))
-            Take(place, line, depth);
+        foreach (var line in lines.AsSpan().Split('\n'))
+            Take(place, lines[line].Trim(), depth);
     }
 
     private void Add(Place place, string text)
@@ -138,7 +150,8 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
     }
 
     /// <summary><c>~SEQ(VAR, START, STEP, END) rest</c> and <c>~LST({A, B}, {1, 2}, ...) rest</c>.</summary>
-    private void Repeat(Place place, string line, int depth)
+    /// <param name="rounds">How often the sequences before it on its line repeat it.</param>
+    private void Repeat(Place place, string line, int depth, long rounds)
     {
         var open = line.IndexOf('(', StringComparison.Ordinal);
         var close = line.IndexOf(')', StringComparison.Ordinal);
@@ -154,11 +167,14 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
             ? (Math.Max(0, items.Count - 1), items.Skip(1).Select(Split))
             : Sequence(place, items.Skip(1).Select(item => Number(Substitute(place, item, depth))).ToList(), kind.EndsWith('x'));
         _budget.Repeat(place, ((long)count * names.Length) + items.Count, (long)count * rest.Length);
+        // Fixed sequences multiply, which is known before any of their lines is written out.
+        rounds = count * (line.AsSpan(open..close).Contains('$') ? 1 : rounds);
+        InputLimit.ExpandedValues.Check(place, rounds);
         foreach (var value in values)
         {
             for (var at = 0; at < names.Length; at++)
                 _parameters[names[at]] = at < value.Length ? value[at] : "";
-            Take(place, rest, depth + 1);
+            Take(place, rest, depth + 1, rounds);
         }
         static string[] Split(string item) => item.Trim('{', '}').Split(',', StringSplitOptions.TrimEntries);
     }
@@ -205,6 +221,9 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
         }
         return line;
     }
+
+    [GeneratedRegex(@"^(@|~SEQ|~LST|\$\w+=|include[rmwba]?\s)")]
+    private static partial Regex Directive();
 
     [GeneratedRegex(@"^include[rmwba]?\s+(.+)$")]
     private static partial Regex Include();

@@ -7,28 +7,24 @@ namespace OverlayNet.Tools.Import.Keepalived;
 /// <summary>Splits a line of keepalived's configuration.</summary>
 internal static partial class LineSyntax
 {
-    /// <summary>The line's braces and the statements between them.</summary>
-    public static IEnumerable<string> Parts(string line)
+    /// <summary>The line's braces and the statements between them, each with its offset.</summary>
+    public static IEnumerable<(int Start, string Text)> Parts(string line)
     {
-        var (start, isLiteral, hasDollar) = (0, TakesFreeText().IsMatch(line), false);
+        var start = 0;
         for (var at = 0; at < line.Length; at++)
         {
-            var (letter, beginsWord) = (line[at], at == 0 || char.IsWhiteSpace(line[at - 1]));
-            hasDollar = letter == '$' || (hasDollar && !beginsWord);
-            var isAlone = beginsWord && (at + 1 == line.Length || char.IsWhiteSpace(line[at + 1]));
-            if (letter == '\\')
+            if (line.AsSpan(at) is ['\\', not ('{' or '}'), ..])
                 at++;
-            else if (letter == '"' || (letter == '\'' && beginsWord))
-                at += Quoted().Match(line, at).Length - 1;
-            // A brace may also belong to a password, or to a parameter that nobody has defined.
-            else if (letter is '{' or '}' && (isAlone || !(hasDollar || isLiteral)))
+            else if (line[at] is '"' or '$' || (line[at] == '\'' && (at == 0 || char.IsWhiteSpace(line[at - 1]))))
+                at += Enclosed().Match(line, at).Length - 1;
+            else if (line[at] is '{' or '}')
             {
-                yield return line[start..at].Trim();
-                yield return $"{letter}";
+                yield return (start, line[start..at].Trim());
+                yield return (at, line[at] == '{' ? "{" : "}");
                 start = at + 1;
             }
         }
-        yield return line[start..].Trim();
+        yield return (start, line[start..].Trim());
     }
 
     /// <summary>Only double quotes hold a word together. Single quotes and backslashes are special only in commands.</summary>
@@ -44,11 +40,9 @@ internal static partial class LineSyntax
     public static bool IsAddress(string? text, [NotNullWhen(true)] out IPAddress? address) =>
         IPAddress.TryParse(text, out address) && (text.Contains(':') || address.ToString() == text);
 
-    [GeneratedRegex(@"^(auth_pass|path|regex)\s")]
-    private static partial Regex TakesFreeText();
-
-    [GeneratedRegex("""\G(?:"(?>\\.|[^"\\]+)*"?|'(?>[^']*')?)""")]
-    private static partial Regex Quoted();
+    /// <summary>Text in quotes, or a parameter that nobody has defined.</summary>
+    [GeneratedRegex("""\G(?:"(?>\\.|[^"\\]+)*"?|'(?>[^']*')?|\$(?:\{(?>[^{}]*)\})?)""")]
+    private static partial Regex Enclosed();
 
     [GeneratedRegex("""["][^"]*"?|[^\s"]+""")]
     private static partial Regex Word();

@@ -98,7 +98,7 @@ internal sealed class Statement(Place place, IReadOnlyList<string> words, List<S
         var open = new Stack<Statement>([top]);
         foreach (var line in lines)
         {
-            foreach (var part in LineSyntax.Parts(line.Text).Where(part => part.Length > 0))
+            foreach (var part in LineSyntax.Parts(line.Text).Select(part => part.Text).Where(part => part.Length > 0))
             {
                 if (part == "{")
                 {
