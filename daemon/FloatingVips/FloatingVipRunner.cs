@@ -211,7 +211,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     }
 
     private bool Idle(Snapshot snapshot) =>
-        !_follower.Synced || (snapshot.Vips.IsEmpty && _instances.IsEmpty && _journal.Entries.Count == 0);
+        !_follower.Synced || (snapshot.Vips.IsEmpty && Count == 0 && _journal.Entries.Count == 0);
 
     private void Pass(NetlinkSocket socket)
     {
