@@ -223,6 +223,9 @@ public sealed record FloatingVip
 
     /// <summary>The ids of the services that its ports lead to.</summary>
     public IEnumerable<string> ServiceIds() => Ports.Select(port => port.ServiceId ?? ServiceId).OfType<string>().Distinct();
+
+    /// <summary>Its ports, by the id of the service that each leads to.</summary>
+    public ILookup<string?, FloatingVipPort> PortsByService() => Ports.ToLookup(port => port.ServiceId ?? ServiceId);
 }
 
 /// <summary>A node's own address on an interface that has a floating VIP.</summary>

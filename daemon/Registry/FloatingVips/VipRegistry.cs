@@ -77,10 +77,11 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         NewCapabilities.Require(snapshot, vip);
         if ((spec.Service ?? vip.ServiceId) is { Length: > 0 } service && (spec.Service ?? (object?)spec.Ports) is not null)
             vip = vip with { ServiceId = Resolve.Service(snapshot, service, spec.Network is "" ? null : spec.Network).Id };
+        var ports = vip.PortsByService();
         foreach (var id in (spec.Service ?? (object?)spec.Ports) is null ? [] : vip.ServiceIds())
         {
             var front = Resolve.Service(snapshot, id, null);
-            CheckService(snapshot.Networks[front.NetworkId], front, vip);
+            CheckService(snapshot.Networks[front.NetworkId], front, ports[id]);
             draft.GuardAlive(Kinds.Service.Key(id));
         }
         if (vip.Ports.Count > 0)
@@ -151,7 +152,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         return after;
     }
 
-    private static void CheckService(Network network, Service service, FloatingVip vip)
+    private static void CheckService(Network network, Service service, IEnumerable<FloatingVipPort> ports)
     {
         if (service.EndpointMode != EndpointMode.Vip)
             throw Refuse.Invalid("service-without-vip", "service", service.Name,
@@ -161,7 +162,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
             throw Refuse.Invalid("service-on-internal", "service", service.Name,
                 $"the service's network '{network.Name}' is internal and accepts no traffic from outside",
                 "use a service on a network that is not internal");
-        foreach (var port in vip.Ports.Where(port => (port.ServiceId ?? vip.ServiceId) == service.Id))
+        foreach (var port in ports)
         {
             if (port.MissingIn(service) is > 0 and var missing)
                 throw Refuse.Invalid("no-such-port", "ports", $"{missing}/{port.Protocol.ToString().ToLowerInvariant()}",

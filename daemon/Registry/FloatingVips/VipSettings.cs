@@ -195,8 +195,8 @@ internal static class VipSettings
         if (hasService && vip.Ports.Count == 0)
             throw Refuse.Invalid("missing-field", "ports", null, "a floating VIP with a service requires at least one port",
                 "give the ports with --port, such as --port 80");
-        if (vip.Ports.Select(port => port.AsServicePort()).ToList() is var ports
-            && ports.Where((port, place) => ports.FindIndex(port.Overlaps) < place).FirstOrDefault() is { } twice)
+        var ports = vip.Ports.Select(port => port.AsServicePort()).OrderBy(port => port.Protocol).ThenBy(port => port.Published).ToList();
+        if (ports.Skip(1).Where((port, before) => port.Overlaps(ports[before])).FirstOrDefault() is { } twice)
             throw Refuse.Invalid("duplicate-port", "ports", Names.Text(twice.Published), "the port is listed twice", "list it once");
     }
 

@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Net;
+using System.Runtime.CompilerServices;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
@@ -14,6 +16,7 @@ public sealed partial class Snapshot
     private const int MinIdPrefix = 4;
     private const string UsualInterface = "eth0";
 
+    private static readonly ConditionalWeakTable<ImmutableDictionary<string, Node>, IPAddress[]> NameServersByNodes = [];
     private static readonly ImmutableHashSet<string> NoIds = ImmutableHashSet<string>.Empty;
 
     // An ImmutableDictionary for each kind, at ObjectKind.Index.
@@ -74,6 +77,10 @@ public sealed partial class Snapshot
 
     /// <summary>The nodes that carry traffic: all but witnesses.</summary>
     public IEnumerable<Node> DataNodes => Nodes.Values.Where(node => !node.Witness);
+
+    /// <summary>Those of all nodes. Each address allocation needs them, so they are kept until a node changes.</summary>
+    internal IReadOnlyList<IPAddress> NameServers =>
+        NameServersByNodes.GetValue(Nodes, nodes => [.. nodes.Values.SelectMany(node => node.NameServers).Distinct()]);
 
     public ImmutableDictionary<string, Network> Networks => All(Kinds.Network);
 

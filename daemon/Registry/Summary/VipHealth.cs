@@ -51,12 +51,12 @@ internal static class VipHealth
             return Degraded($"held by {holder}, but the service of its port {orphan.Port} has been removed", "vip.service");
         var services = vip.Ports.Select(port => snapshot.Services.GetValueOrDefault(port.ServiceId ?? vip.ServiceId ?? ""))
             .OfType<Service>().DistinctBy(service => service.Id).ToList();
+        var ports = vip.PortsByService();
         Assessment? Blame(string what, Predicate<Service> which) => services.FindAll(which) is [_, ..] found
             ? Degraded($"held by {holder}, but it forwards to a service that {what}: {List(found.Select(one => one.Name))}", "vip.service")
             : null;
         return Blame("is down", service => snapshot.HealthOf(HealthEntry.Service, service.Id)?.State == HealthState.Down)
-            ?? Blame("lacks the forwarded port",
-                service => vip.Ports.Any(port => (port.ServiceId ?? vip.ServiceId) == service.Id && port.MissingIn(service) > 0))
+            ?? Blame("lacks the forwarded port", service => ports[service.Id].Any(port => port.MissingIn(service) > 0))
             ?? Blame("has no service VIP", service => service.EndpointMode == EndpointMode.Dnsrr)
             ?? Blame("listens only in the other address family",
                 service => snapshot.BackendsOf(service).ServedFamilies is [var only] && !vip.HasFamily(only));

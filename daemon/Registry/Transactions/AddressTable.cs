@@ -79,7 +79,7 @@ internal readonly struct AddressPool
         (v6 ? network.Subnet6 : network.Subnet4) is { } subnet
             ? new AddressPool(table, subnet, v6 ? null : network.IpRange4, v6 ? network.Gateway6 : network.Gateway4)
             {
-                Avoided = [.. snapshot.Nodes.Values.SelectMany(node => node.NameServers).Where(subnet.Contains).Distinct()],
+                Avoided = [.. snapshot.NameServers.Where(subnet.Contains)],
             }
             : null;
 
