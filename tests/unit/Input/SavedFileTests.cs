@@ -37,6 +37,7 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("consul-json", "{\n\"name\":_\"a\"}")]
     [InlineData("consul-json", "{\"name\": \"a\",\n\"port_\": 80}")]
     [InlineData("keepalived", "a {\n__priority 5\n}")]
+    [InlineData("consul-json", "{\n\"service_\": {}}")]
     public void A_non_breaking_space_is_named(string format, string text) =>
         Assert.Matches("input(:|, line )2:.*non-breaking space", Read(format, text.Replace('_', '\u00a0')).Messages);
 
@@ -46,6 +47,7 @@ public sealed class SavedFileTests : ReaderFixture
     [InlineData("configuration", "node:\n  name: a\n\tdc: b")]
     [InlineData("consul-json", "{\n\n\"name\": \"a\tb\"}")]
     [InlineData("compose", "services:\n  a:\n    ports: [\"80\t:80\"]")]
+    [InlineData("env", "=====\nA=1\nB\tC=2")]
     public void A_tab_is_named(string format, string text) => AssertRefused(format, text, 3, " tab");
 
     [Fact]
@@ -144,7 +146,6 @@ public sealed class SavedFileTests : ReaderFixture
         Directory.CreateDirectory(PathOf("consul.d"));
         Write("consul.d/.web.json", """{"service": {"name": "web", "address": "192.0.2.9", "port": 80}}""");
         Write("consul.d/._web.json", "\0attributes");
-        Write("consul.d/old.JSON", "{");
         File.CreateSymbolicLink(PathOf("consul.d/.#web.json"), "lock");
 
         var (code, output, _) = await Tools.Cli.Run(["--socket", PathOf("absent.sock"), "import", "consul", PathOf("consul.d")]);
@@ -179,4 +180,11 @@ public sealed class SavedFileTests : ReaderFixture
 
         Assert.Contains(ports, Accepted("compose", "services: {a: {extends: {file: base.yaml, service: b}, expose: [82]}}"));
     }
+
+    [Theory]
+    [InlineData("10.0.0.1 \\\n# 10.0.0.2 \\")]
+    [InlineData("10.0.0.1 ! first \\")]
+    [InlineData("10.0.0.1 \\ # first")]
+    public void A_comment_does_not_end_a_keepalived_definition(string lines) => Assert.Matches("(?s)10.0.0.1.*10.0.0.3", Accepted(
+        "keepalived", $"$A= \\\n{lines}\n10.0.0.3\nvrrp_instance a {{\ninterface e\nvirtual_router_id 1\nvirtual_ipaddress {{ $A }}\n}}"));
 }

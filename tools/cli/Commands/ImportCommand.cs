@@ -42,7 +42,7 @@ internal static class ImportCommand
             var inputs = from argument in parsed.GetValue(files)!
                          let named = HostAndPath(argument)
                          group named.Path by named.Host ?? parsed.GetValue(address) into paths
-                         from input in InputFiles.Read(reader, [.. paths], [".json", ".hcl"], likeConsul: true)
+                         from input in InputFiles.Read(reader, [.. paths], [".json", ".hcl"], readsHidden: true)
                          select (paths.Key, input);
             foreach (var (host, (file, text)) in inputs)
                 import.Read(file, text, host, problems);

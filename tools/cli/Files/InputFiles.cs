@@ -7,15 +7,14 @@ namespace OverlayNet.Tools.Files;
 internal static class InputFiles
 {
     /// <param name="endings">Of files in a folder that count, such as <c>.yaml</c>.</param>
-    /// <param name="likeConsul">Hidden files count, and the letter case of an ending matters.</param>
     /// <exception cref="CommandFailure">One is not there, or a folder has none.</exception>
     public static List<(string File, string Text)> Read(InputReader input, IEnumerable<string> names, string[] endings,
-        bool likeConsul = false)
+        bool readsHidden = false)
     {
         var texts = new List<(string, string)>();
         foreach (var name in names)
         {
-            foreach (var file in Files(name, endings, likeConsul))
+            foreach (var file in Files(name, endings, readsHidden))
             {
                 texts.Add((TextFile.NameOf(file), input.Read(file, file == name ? null : new Place(name))));
                 input.CountUse(file, new Place(file, 1, 1));
@@ -32,14 +31,12 @@ internal static class InputFiles
     // Emacs' locks and macOS' attributes.
     private static bool IsEditorFile(string path) => Path.GetFileName(path) is ['.', '#' or '_', ..];
 
-    private static IEnumerable<string> Files(string name, string[] endings, bool likeConsul)
+    private static IEnumerable<string> Files(string name, string[] endings, bool readsHidden)
     {
         if (!Directory.Exists(name))
             return [name];
         var files = Directory.EnumerateFiles(name)
-            .Where(file => likeConsul
-                ? !IsEditorFile(file) && endings.Contains(Path.GetExtension(file))
-                : !IsHidden(file) && HasEnding(file, endings))
+            .Where(file => (readsHidden ? !IsEditorFile(file) : !IsHidden(file)) && HasEnding(file, endings))
             .Order(StringComparer.Ordinal).ToList();
         return files.Count > 0 ? files : throw new CommandFailure(ExitCodes.BadInput, $"the folder {name} has no file that ends " +
             $"in {string.Join(", ", endings)}", "give the path of the file, or of the subfolder that contains it");

@@ -27,7 +27,8 @@ internal static partial class DotEnv
                 var place = lines.At(entry.Index);
                 var name = entry.Groups["name"].Value;
                 if (entry.Groups["invalid"].Success)
-                    problems.Add(new Problem(place, "this line does not set a variable",
+                    problems.Add(new Problem(place,
+                        $"this line does not set a variable{(entry.Value.Split('=')[0].Contains('\t') ? ": the name has a tab" : "")}",
                         "write NAME=VALUE, and close any quotation marks"));
                 else if (!environment.ContainsKey(name) && Value(entry, value => variables.In(place, value)) is { } value)
                     all[name] = value;
@@ -47,7 +48,7 @@ internal static partial class DotEnv
     }
 
     [GeneratedRegex("""
-        \#.*
+        [\#=].*
         | (?:export[^\S\n]+)? (?<name>[\w.\[\]-]+) [^\S\n]*
           (?: $ | [=:] (?>[^\S\n]*)
             (?: '(?<single>(?>\\[\s\S]|[^'\\]+)*)' | "(?<double>(?>\\[\s\S]|[^"\\]+)*)" | (?!['"])(?<bare>.*) ) )

@@ -50,6 +50,11 @@ internal sealed class ConsulImport(Imported into, string? network)
     /// <param name="host">The address of the agent's host; null: unknown.</param>
     public void Read(MapNode file, string? host)
     {
+        foreach (var (place, key, _) in file.Entries)
+        {
+            if (PastedText.InKey(place, key) is { } pasted)
+                into.Note(pasted.Place, pasted.Message, pasted.Remedy);
+        }
         if (Find(file, "name") is TextNode && !List(file, "service", "services").Any())
         {
             if (Text(file, "serviceid") is null)

@@ -33,17 +33,20 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
         while (lines.MoveNext())
         {
             var (place, line) = (lines.Current.Place, Content(lines.Current));
-            // A definition of several lines: each but the last ends in a backslash.
-            if (line.EndsWith('\\') && Definition().IsMatch(Conditional(line) ?? ""))
+            if (Continues(lines.Current.Text) && Definition().IsMatch(Conditional(line) ?? ""))
             {
                 var all = new List<string> { line };
-                while (all[^1].EndsWith('\\') && lines.MoveNext())
+                while (Continues(lines.Current.Text) && lines.MoveNext())
                     all.Add(Content(lines.Current));
                 line = string.Join('\n', all.Select(part => part.TrimEnd('\\').TrimEnd()));
             }
             Take(place, line, depth);
         }
     }
+
+    /// <summary>Each line of a definition but the last ends in a backslash, before or after its comment.</summary>
+    private static bool Continues(string line) =>
+        line.Contains('\\') && (line.AsSpan().TrimEnd().EndsWith('\\') || WithoutComment(line).AsSpan().TrimEnd().EndsWith('\\'));
 
     private string Content((Place Place, string Text) line)
     {
