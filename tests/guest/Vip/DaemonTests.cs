@@ -88,6 +88,7 @@ public sealed class DaemonTests(ITestOutputHelper output)
                         ["name"] = name,
                         ["network"] = Network,
                         ["ports"] = Ports(),
+                        ["balancer"] = "ipvs",
                         ["scheduler"] = Schedulers[random.Next(8)],
                         ["affinitySeconds"] = random.Next(3) == 0 ? random.Next(1, 600) : 0,
                     });
