@@ -101,6 +101,7 @@ public sealed class ConsulDifferentialTests
             "agent/services", "agent/checks", "catalog/services", "catalog/node/node2", "catalog/node/none", "catalog/datacenters",
             "health/node/node2", "health/state/critical", "health/state/warning", "kv/a", "kv/?keys", "kv/a?keys", "kv/?recurse", "kv/",
             .. Ids.Select(id => $"agent/service/{Escape(id)}"),
+            .. Ids.Select(id => $"agent/health/service/id/{Escape(id)}?format=text"),
             .. Names.SelectMany(name => new[]
             {
                 $"catalog/service/{name}", $"catalog/service/{name.ToUpperInvariant()}?tag=blue", $"health/checks/{name}",
@@ -126,7 +127,10 @@ public sealed class ConsulDifferentialTests
         [
             .. paths.Zip(client.GetAll(paths), (path, answer) => $"{path}: {answer.Status} " + (answer is (200, ['{' or '[', ..])
                 ? Canonical(JsonNode.Parse(answer.Body), path)
-                : answer.Status is 400 or 404 ? "" : answer.Body.Trim())),
+                : answer.Status is 400 or 404 ? ""
+                // If one instance of a name is critical and another in maintenance, Consul answers with either word, at random.
+                : answer.Body.Trim() == "maintenance" && path.Contains("/name/", StringComparison.Ordinal) ? "critical"
+                : answer.Body.Trim())),
             .. queries.Zip(dns, (query, answer) => $"{query}: " + string.Join("; ", Regex.Matches(answer, @"(?m)status: \w+|^\w.*")
                 .Select(line => Regex.Replace(line.Value, @"\s+", " ")).Where(line => !line.Contains(" TXT ")).Distinct().Order())),
         ];
