@@ -39,28 +39,36 @@ def run(command: str, files: dict[str, str], code: int = 0, socket: str = "absen
     return sorted(costs)[rounds // 2]
 
 
+def step(cluster: measure.Cluster, command: str, content: str, code: int) -> tuple[Cost, Cost]:
+    """What one command costs the CLI and the manager."""
+    node = cluster.nodes[0]
+    time.sleep(1)
+    before = node.spent()
+    cli = run(command, {"input": content} if content else {}, code, f"{cluster.directory}/nodes/1/api.sock", 1)
+    node.settle()
+    peak = re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.pid}/status").read_text())[0]
+    return cli, Cost(1000 * (node.spent() - before), int(peak) / 1024)
+
+
 def with_manager(text: str) -> dict[str, Cost]:
     """Takes a cluster file through its life on a new manager. The manager's time includes programming its own node."""
     steps = [("apply --dry-run", "apply --dry-run -f", text, 3), ("apply", "apply -f", text, 0), ("apply again", "apply -f", text, 0),
              ("apply changes", "apply -f", text.replace("}\n", ", labels: [a=b]}\n"), 0),
              ("export", "export", "", 0), ("apply --prune", "apply --prune -f", "name: big", 0)]
-    costs = {}
+    costs: dict[str, Cost] = {}
     with measure.cluster("onf", 1) as cluster:
-        node = cluster.nodes[0]
         for name, command, content, code in steps:
-            time.sleep(1)
-            before = node.spent()
-            costs[f"{name}, CLI"] = run(command, {"input": content} if content else {}, code, f"{cluster.directory}/nodes/1/api.sock", 1)
-            node.settle()
-            peak = re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.pid}/status").read_text())[0]
-            costs[f"{name}, manager"] = Cost(1000 * (node.spent() - before), int(peak) / 1024)
+            # The steps that change nothing are short, so one garbage collection or resync would distort a single run.
+            rounds = ROUNDS if name in ("apply again", "export") else 1
+            cli, manager = zip(*(step(cluster, command, content, code) for _ in range(rounds)))
+            costs |= {f"{name}, CLI": sorted(cli)[rounds // 2], f"{name}, manager": sorted(manager)[rounds // 2]}
     return costs
 
 
 def costs_at(count: int) -> dict[str, Cost]:
     costs = {name: run(*case) for name, case in shapes.readers(count).items()}
     for kind, text in shapes.cluster_files(count).items():
-        costs |= {f"{kind}, {step}": cost for step, cost in with_manager(text).items()}
+        costs |= {f"{kind}, {name}": cost for name, cost in with_manager(text).items()}
     return costs
 
 

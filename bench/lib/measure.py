@@ -119,7 +119,7 @@ class Node:
     def cli(self, *words):
         return self.cluster.shell(f"cluster_cli {self.cluster.directory} {self.number} {shlex.join(words)}")
 
-    def settle(self, patience=120):
+    def settle(self, patience: float = 120) -> None:
         """Waits until the node has applied all that the registry has."""
         deadline = time.monotonic() + patience
         while True:
