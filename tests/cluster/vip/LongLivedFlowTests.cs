@@ -251,17 +251,20 @@ public sealed class LongLivedFlowTests : IDisposable
         }
     }
 
-    [Fact]
-    public void A_running_ping_moves_on_and_a_container_detached_without_a_daemon_keeps_no_rules()
+    [Theory]
+    [InlineData("ebpf")]
+    [InlineData("nft")]
+    public void A_running_ping_moves_on_and_a_container_detached_without_a_daemon_keeps_no_rules(string balancer)
     {
-        _lab.Do("service create --network app --vip 10.65.0.200 --port 80 web");
+        _lab.Do($"service create --network app --vip 10.65.0.200 --port 80 --balancer {balancer} web");
         var old = _lab.Backend("old", _lab.One, "web");
         var client = _lab.Cluster.Attach("client", _lab.Two, "app");
         var ping = client.Start("ping", "-n", "-i", "0.1", "10.65.0.200").Says("bytes from");
         var next = _lab.Backend("next", _lab.One, "web");
         old.Remove();
-        Wait.Until("the ping's entry leads to the new backend",
-            () => client.Exec("cat", "/proc/net/nf_conntrack").Output.Contains($"src={next.Address} ", StringComparison.Ordinal));
+        var tracker = balancer == "nft" ? client.Netns : _lab.Two.NetworkNamespace("app");
+        Wait.Until("the ping's entry leads to the new backend", () => Commands.AsRootIn(tracker, "grep", "icmp", "/proc/net/nf_conntrack")
+            .Output.Contains($"src={next.Address} ", StringComparison.Ordinal));
         var answers = ping.Output.Split("bytes from").Length;
         Wait.Until("the ping is answered", () => ping.Output.Split("bytes from").Length > answers + 3);
 
