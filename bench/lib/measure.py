@@ -119,15 +119,15 @@ class Node:
     def cli(self, *words):
         return self.cluster.shell(f"cluster_cli {self.cluster.directory} {self.number} {shlex.join(words)}")
 
-    def settle(self, patience: float = 120) -> None:
+    def settle(self, timeout: float = 120) -> None:
         """Waits until the node has applied all that the registry has."""
-        deadline = time.monotonic() + patience
+        deadline = time.monotonic() + timeout
         while True:
             status = self.get("/v1/status")
             if status["appliedRevision"] >= status["registryRevision"]:
                 return
             if time.monotonic() > deadline:
-                raise RuntimeError(f"node {self.number} has not applied the registry in {patience} s")
+                raise RuntimeError(f"node {self.number} has not applied the registry in {timeout} s")
             time.sleep(0.1)
 
     def restart(self):

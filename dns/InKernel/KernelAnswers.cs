@@ -128,7 +128,7 @@ public sealed class KernelAnswers : IDisposable
     /// <param name="link">Name for <see cref="Holds"/>, <see cref="LinkOf"/> and <see cref="Detach"/>.</param>
     /// <param name="interfaceIndex">An Ethernet device, or loopback: answers leave by it.</param>
     /// <param name="inherited">
-    /// An earlier process's <see cref="LinkOf"/>, which this call consumes. If the call fails, close its other copies, or it goes on giving
+    /// An earlier process's <see cref="LinkOf"/>, which this call consumes. If the call fails, close its other copies, or it keeps giving
     /// stale answers.
     /// </param>
     /// <returns>True when the link is a new one.</returns>
