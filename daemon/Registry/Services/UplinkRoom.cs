@@ -41,7 +41,10 @@ internal static class UplinkRoom
     {
         if (!snapshot.Networks.TryGetValue(networkId, out var network))
             return null;
-        var ports = snapshot.ServicesOf(network).SelectMany(service => PortsOf(snapshot, service)).ToList();
+        var services = snapshot.ServicesOf(network).ToList();
+        var forwarded = services.SelectMany(service => snapshot.VipsForwardingTo(service.Id)).DistinctBy(vip => vip.Id)
+            .ToDictionary(vip => vip.Id, vip => vip.PortsByService());
+        var ports = services.SelectMany(service => PortsOf(snapshot, service, forwarded)).ToList();
         var numbers = UplinkPorts.Assign([.. ports.Select(one => one.Port).Select(port => new VipPort(
             port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp, (ushort)port.Port, (ushort)port.Target, (ushort)port.Published)
         { Count = port.Count })]);
@@ -51,11 +54,12 @@ internal static class UplinkRoom
                 "make one of the ranges smaller, or move one of the services to another network").HeldBy(ports[index].Owner);
     }
 
-    private static IEnumerable<(ServicePort Port, string Owner)> PortsOf(Snapshot snapshot, Service service) =>
+    /// <param name="forwarded">By the ids of the floating VIP and of the service.</param>
+    private static IEnumerable<(ServicePort Port, string Owner)> PortsOf(Snapshot snapshot, Service service,
+        Dictionary<string, ILookup<string?, FloatingVipPort>> forwarded) =>
         service.Ports.Where(port => port.Published != 0).Select(port => (Port: port, Owner: Kinds.Service.Key(service.Id))).Concat(
             from vip in snapshot.VipsForwardingTo(service.Id)
-            from port in vip.Ports
-            where (port.ServiceId ?? vip.ServiceId) == service.Id
+            from port in forwarded[vip.Id][service.Id]
             select (Port: port.AsServicePort(), Owner: Kinds.Vip.Key(vip.Id)))
         .DistinctBy(one => (one.Port.Protocol, one.Port.Published, one.Port.Target, one.Port.Count));
 }
