@@ -142,6 +142,7 @@ internal sealed partial class HealthDesk
             foreach (var peer in doubt!.Peers)
                 _nodes.GetValueOrDefault(peer)?.Standings.Remove(id);
         }
+        var peers = new ProbingPeers(snapshot, snapshot.Nodes.Values.Where(node => CanProbe(node, now)).Select(node => node.Id));
         foreach (var (id, c) in cases)
         {
             if (!c.Doubtful)
@@ -149,7 +150,7 @@ internal sealed partial class HealthDesk
             if (!_doubts.TryGetValue(id, out var doubt))
                 _doubts[id] = doubt = new Doubt { Since = now };
             doubt.Reach = !c.Checked || !HealthTargets.NeedsPort(c.Check.Kind);
-            doubt.Peers = Peers(snapshot, c, now);
+            doubt.Peers = peers.For(id, c.Backend.Endpoint, c.KnowsUntilUnixMs, c.Silent ? Math.Max(1, c.Check.Peers) : c.Check.Peers);
             foreach (var peer in doubt.Peers)
             {
                 if (_nodes.GetValueOrDefault(peer)?.Standings.GetValueOrDefault(id) is not { } heard || heard.At < doubt.Since)
@@ -164,19 +165,11 @@ internal sealed partial class HealthDesk
         }
     }
 
-    /// <summary>Other nodes on the endpoint's network that are heard of and trust themselves; the same ones as long as they are.</summary>
-    private List<string> Peers(Snapshot snapshot, Case c, long now) =>
-    [
-        .. snapshot.Nodes.Values
-            .Where(node => node.Id != c.Backend.Endpoint.NodeId && node.State == NodeState.Ready
-                && snapshot.NodeEndpoint(node.Id, c.Backend.Endpoint.NetworkId)?.CreatedAtUnixMs <= c.KnowsUntilUnixMs
-                && (_registry.Heartbeats.SinceHeard(node.Id) ?? TimeSpan.MaxValue) < _options.SilentAfter
-                && _nodes.GetValueOrDefault(node.Id) is { Distrusted: false } reports
-                && _time.GetElapsedTime(reports.At, now) < _options.ReportsGoodFor)
-            .OrderBy(node => CheckSchedule.First($"{c.Backend.Id}/{node.Id}", TimeSpan.FromDays(1)))
-            .Take(c.Silent ? Math.Max(1, c.Check.Peers) : c.Check.Peers)
-            .Select(node => node.Id),
-    ];
+    /// <summary>The node sends heartbeats and reports, and trusts its own results.</summary>
+    private bool CanProbe(Node node, long now) => node.State == NodeState.Ready
+        && _registry.Heartbeats.SinceHeard(node.Id) < _options.SilentAfter
+        && _nodes.GetValueOrDefault(node.Id) is { Distrusted: false } reports
+        && _time.GetElapsedTime(reports.At, now) < _options.ReportsGoodFor;
 
     private void DecideService(Snapshot snapshot, List<Case> cases, long now, List<HealthChange> changes, Dictionary<string, string> held)
     {

@@ -60,8 +60,8 @@ internal sealed partial class HealthDesk
     [
         .. snapshot.Nodes.Values.Where(node => node.State != NodeState.Down
             && _registry.Heartbeats.SinceHeard(node.Id) >= _options.WithdrawAfter
-            && snapshot.EndpointsOf(node).Where(e => e.Kind == EndpointKind.Container).ToList() is { Count: > 0 } endpoints
-            && endpoints.All(e => e.State == EndpointState.Unreachable)),
+            && snapshot.EndpointsOf(node).Where(e => e.Kind == EndpointKind.Container).DefaultIfEmpty()
+                .All(e => e?.State == EndpointState.Unreachable)),
     ];
 
     private void SayPanics(Snapshot snapshot)
