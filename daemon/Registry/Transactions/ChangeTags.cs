@@ -36,7 +36,7 @@ internal static class ChangeTags
 
     private static string SourceOf(Endpoint endpoint) =>
         endpoint.Labels.ContainsKey(RuntimeLabels.DockerEndpoint) ? "docker"
-        : endpoint.Labels.Keys.Any(label => label.StartsWith("cni.", StringComparison.Ordinal)) ? "cni"
+        : endpoint.Labels.ContainsKey(RuntimeLabels.CniContainer) || endpoint.Labels.ContainsKey(RuntimeLabels.NetavarkContainer) ? "cni"
         : endpoint.Labels.ContainsKey(ConsulLabels.Id) ? "consul"
         : "api";
 }
