@@ -58,7 +58,6 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
             .SelectMany(network => new[] { network.Subnet4, network.Subnet6 }).OfType<IPNetwork>());
         account.Send(Scope, route, rules.Difference());
         var replies = new ReplyRoutes(route, hasTransits, rules);
-        Write(account, replies.Sysctls());
         if (!account.DryRun)
             account.Send(Scope, route, replies.Difference());
         if (!active)
@@ -72,8 +71,12 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
             egress.Count == 0 ? [] : [new AcceptRule(own, transit, Inbound: false), new AcceptRule(own, transit, Inbound: true)],
             owner => owner == own || !IsPresent(owner, links));
         // After the table: conntrack's settings exist only once a rule uses it.
-        foreach (var change in sysctls.Plan(SysctlOwner,
-            [.. config.Networks.Count > 0 ? NamespaceSysctls.NeighbourLimits : [], .. egress.Count > 0 ? NamespaceSysctls.HalfClosed : []]))
+        List<(string, string)> minimums =
+        [
+            .. config.Networks.Count > 0 ? NamespaceSysctls.NeighbourLimits : [],
+            .. egress.Count > 0 ? NamespaceSysctls.HalfClosed.Concat(replies.Sysctls()) : [],
+        ];
+        foreach (var change in sysctls.Plan(SysctlOwner, minimums.Distinct().ToList()))
             account.Mend(Scope, $"{(change.Restores ? "restore" : "set")} {change.Name} = {change.Value}", () => sysctls.Apply(change));
 
         HostForwarding.Need NeedOf(string sysctl, bool wanted) =>

@@ -59,12 +59,12 @@ internal sealed class ReplyRoutes
         ]);
 
     /// <summary>A strict reverse path filter has to see the mark, or it drops requests on all uplinks but one.</summary>
-    internal List<(string Name, string Value)> Sysctls() => NamespaceSysctls.Different(
+    internal IEnumerable<(string Name, string Value)> Sysctls() =>
         from uplink in _uplinks
         from name in uplink.Names
         where uplink.Family == AddressFamily.InterNetwork
             && new[] { "all", name }.Select(link => Sysctl.Read($"net/ipv4/conf/{link}/rp_filter")).Max() == "1"
-        select ($"net/ipv4/conf/{name}/src_valid_mark", "1"));
+        select ($"net/ipv4/conf/{name}/src_valid_mark", "1");
 
     /// <summary>What to send so that the host has exactly the routes and rules that it needs.</summary>
     internal List<RouteRequest> Difference()

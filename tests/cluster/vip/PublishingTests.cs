@@ -158,10 +158,14 @@ public sealed class PublishingTests : IDisposable
         _lab.Reaches(far, "203.0.113.1:8080", "web1");
         Assert.Equal("198.51.100.77", _lab.Ask(far, "203.0.113.1:8080")[1]);
         Assert.Equal("web1", _lab.Ask(Outside, $"{_lab.One.Address}:8080")[0]);
+        Assert.Equal(reversePathFilter == 1 ? "1" : "0", ValidMark());
 
         Ip(_lab.One.Netns, "link del second");
         Wait.Until("the rules are gone",
             () => !Commands.Run("ip", "-n", _lab.One.Netns, "rule").Output.Contains("fwmark", StringComparison.Ordinal));
+        Wait.Until("the sysctl is restored", () => ValidMark() == "0");
+
+        string ValidMark() => Commands.AsRootIn(_lab.One.Netns, "sysctl", "-n", "net.ipv4.conf.eth0.src_valid_mark").Succeeded().Text;
     }
 
     [Fact]
