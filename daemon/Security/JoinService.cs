@@ -136,8 +136,8 @@ public sealed partial class JoinService(
 
     /// <summary>A member of this name and address that has not been heard of for a while: its machine was rebuilt, and it is the same node
     /// again.</summary>
-    private Node? Rebuilt(JoinRequest request) => registry.Current.Nodes.Values.FirstOrDefault(node =>
-        node.Name == request.NodeName && node.Address.Equals(request.Address)
+    private Node? Rebuilt(JoinRequest request) => registry.Current.Named(Kinds.Node, request.NodeName).FirstOrDefault(node =>
+        node.Address.Equals(request.Address)
             && (node.State != NodeState.Ready || registry.Heartbeats.Silence(node.Id) >= SilentBefore));
 
     private RegistryException Refused(JoinRequest request, string from, string why)

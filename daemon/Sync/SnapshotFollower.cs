@@ -342,7 +342,8 @@ public sealed partial class SnapshotFollower(
                         Log.SaveFailed(logger, snapshot.Revision, e.Reason());
                     isFailing = true;
                 }
-                var objects = snapshot.Endpoints.Count + snapshot.Services.Count + snapshot.Networks.Count + snapshot.Vips.Count;
+                var objects = snapshot.Endpoints.Count + snapshot.Services.Count + snapshot.Networks.Count + snapshot.Vips.Count
+                    + snapshot.Nodes.Count;
                 await Task.Delay(SaveDelay + (SaveDelayPerObject * objects), time, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 continue;

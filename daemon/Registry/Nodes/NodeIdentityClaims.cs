@@ -55,7 +55,7 @@ internal static class NodeIdentityClaims
 
     public static void CheckNodeName(Snapshot snapshot, Node node)
     {
-        if (snapshot.Nodes.Values.FirstOrDefault(n => n.Name == node.Name && n.Id != node.Id) is { } other)
+        if (snapshot.Named(Kinds.Node, node.Name).FirstOrDefault(n => n.Id != node.Id) is { } other)
             throw Refuse.Conflict("name-taken", "name", node.Name, $"node {other.Id} at {other.Address} already has this name",
                 $"choose another name with --name, or remove the old node with 'overlaynet node rm --force {other.Name}'");
     }
