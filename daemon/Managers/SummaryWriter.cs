@@ -38,7 +38,7 @@ internal sealed class SummaryWriter(ClusterRegistry registry, string nodeId, Tim
         if (registry.IsStale || snapshot.Health != _last?.Health)
             lag.End();
         (_stored, _last) = (null, snapshot);
-        if (registry.IsRolledBack)
+        if (registry.IsRolledBack || registry.Heartbeats.AreManyReconnecting(_timeout))
             lag.Begin();
         if (registry.IsStale || registry.IsRolledBack || registry.Heartbeats.Live(snapshot, _timeout) is not { } live)
             return;

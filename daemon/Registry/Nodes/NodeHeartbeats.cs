@@ -72,16 +72,20 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     /// <summary>Whether this manager has listened for a node for the whole timeout, in vain.</summary>
     public bool IsSilent(string nodeId) => liveness.IsSilent(nodeId, int.MaxValue);
 
+    /// <inheritdoc cref="NodeLiveness.AreManyReconnecting"/>
+    internal bool AreManyReconnecting(TimeSpan period) => liveness.AreManyReconnecting(period);
+
     /// <summary>The nodes that have sent a heartbeat within the timeout.</summary>
-    /// <returns>Null: this manager has not listened for long enough to tell.</returns>
+    /// <returns>Null: this manager has not listened for long enough to tell, or the missing nodes may be waiting to connect.</returns>
     internal LiveNodes? Live(Snapshot snapshot, TimeSpan timeout)
     {
         var live = new Dictionary<string, NodeObservations?>();
+        var areManyReconnecting = liveness.AreManyReconnecting(timeout);
         foreach (var node in snapshot.Nodes.Values.Where(node => node.State == NodeState.Ready))
         {
             if (liveness.SinceHeard(node.Id) < timeout)
                 live[node.Id] = liveness.Last(node.Id)?.Observations;
-            else if (liveness.Silence(node.Id) < timeout)
+            else if (areManyReconnecting || liveness.Silence(node.Id) < timeout)
                 return null;
         }
         return new LiveNodes(live);

@@ -18,7 +18,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     // While many nodes reconnect, the others get up to this many timeouts.
     private const int MaxTimeoutsInWave = 10;
     private readonly ConcurrentDictionary<string, Beat> _beats = new();
-    private readonly ReconnectWave _wave = new(time, timeout);
+    private readonly ConcurrentDictionary<TimeSpan, ReconnectWave> _waves = new(concurrencyLevel: 1, capacity: 2);
     private long _listeningSince = time.GetTimestamp();
     private long _lastLook = time.GetTimestamp();
 
@@ -35,7 +35,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
 
     public void Heard(HeartbeatRequest heartbeat)
     {
-        _wave.Heard(Silence(heartbeat.NodeId));
+        CountReturn(Silence(heartbeat.NodeId));
         _beats[heartbeat.NodeId] = new Beat(time.GetTimestamp(), heartbeat.AppliedRevision, heartbeat.LatenessMs, heartbeat.Trust,
             heartbeat.Issuer,
             SkewMs: heartbeat.UnixMs > 0 ? SkewOf(heartbeat) : null,
@@ -58,7 +58,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
         var at = time.GetTimestamp() - (long)(beat.AgeMs / 1000 * time.TimestampFrequency);
         var told = new Beat(at, beat.AppliedRevision, beat.LatenessMs, beat.Trust, beat.Issuer, Direct: false,
             FailingNetworks: beat.FailingNetworks, Observations: beat.Observations);
-        _wave.Heard(Silence(beat.NodeId) - time.GetElapsedTime(at));
+        CountReturn(Silence(beat.NodeId) - time.GetElapsedTime(at));
         _beats.AddOrUpdate(beat.NodeId, told, (_, known) => known.At >= at ? known : told);
     }
 
@@ -118,7 +118,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
             _listeningSince = now;
         _lastLook = now;
         var silent = new List<(Node, TimeSpan)>();
-        var limit = _wave.IsUnderWay ? timeout * MaxTimeoutsInWave : timeout;
+        var limit = AreManyReconnecting(timeout) ? timeout * MaxTimeoutsInWave : timeout;
         foreach (var node in nodes)
         {
             var silence = Silence(node.Id);
@@ -129,5 +129,15 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
                 silent.Add((node, silence));
         }
         return silent;
+    }
+
+    /// <summary>Whether many nodes are returning that had nearly or fully used up a timeout. Counts from the first call with it.</summary>
+    internal bool AreManyReconnecting(TimeSpan period) =>
+        _waves.GetOrAdd(period, _ => new ReconnectWave(time, period * 2 / 3, timeout / 3, timeout * MaxTimeoutsInWave)).IsUnderWay;
+
+    private void CountReturn(TimeSpan silence)
+    {
+        foreach (var (_, wave) in _waves)
+            wave.Heard(silence);
     }
 }

@@ -102,4 +102,19 @@ public sealed class NodeLivenessTests
             Assert.Equal(second == 70 ? 1 : 0, liveness.Silent(second < 40 ? [] : [node]).Count);
         }
     }
+
+    [Fact]
+    public void Nodes_that_keep_dropping_out_count_as_reconnecting_for_five_minutes_only()
+    {
+        var (liveness, seconds) = (new NodeLiveness(_time, TimeSpan.FromSeconds(30)), 0);
+        for (var second = 0; second < 1000; second++)
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            for (var node = 0; node < 20; node++)
+                liveness.Heard(new HeartbeatRequest { NodeId = $"{second % 8}-{node}" });
+            seconds += liveness.AreManyReconnecting(TimeSpan.FromSeconds(5)) ? 1 : 0;
+        }
+
+        Assert.Equal(300, seconds);
+    }
 }

@@ -120,6 +120,34 @@ public sealed class SummaryWriterTests
         Assert.False(lag.IsTooLong);
     }
 
+    [Fact]
+    public async Task Nodes_that_wait_for_their_turn_to_reconnect_are_not_reported()
+    {
+        const int nodes = 241, perSecond = 10;
+        await using var fixture = await RegistryFixture.StartAsync(nodes);
+        var writer = Writer(fixture, fixture.Registry);
+        await PassSecondAsync(nodes);
+        var before = fixture.Registry.Current.Health;
+
+        for (var connected = perSecond; connected < nodes; connected += perSecond)
+            await PassSecondAsync(connected);
+        Assert.Same(before, fixture.Registry.Current.Health);
+        Assert.True(fixture.Registry.SummaryLag.IsTooLong);
+
+        for (var second = 0; second < 10; second++)
+            await PassSecondAsync(nodes - 1);
+        Assert.Equal($"node/{RegistryFixture.Node(nodes).Id}", Assert.Single(fixture.Registry.Current.Health.Except(before)).Key);
+        Assert.False(fixture.Registry.SummaryLag.IsTooLong);
+
+        async Task PassSecondAsync(int connected)
+        {
+            fixture.Time.Advance(TimeSpan.FromSeconds(1));
+            for (var node = 1; node <= connected; node++)
+                await BeatAsync(fixture.Registry, node);
+            await writer.UpdateAsync(default);
+        }
+    }
+
     private static SummaryWriter Writer(RegistryFixture fixture, ClusterRegistry registry) =>
         new(registry, RegistryFixture.Node(1).Id, TimeSpan.FromSeconds(1), fixture.Time);
 
