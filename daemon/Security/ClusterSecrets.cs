@@ -70,7 +70,7 @@ internal sealed partial class SecretsJson : JsonSerializerContext;
 public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, TimeSpan? nodeLife = null)
 {
     private static readonly TimeSpan TrustAge = TimeSpan.FromSeconds(1), KeepEnded = TimeSpan.FromDays(7);
-    private (TrustState State, long ReadAt)? _trust;
+    private volatile TrustReading? _trust;
 
     /// <summary>The CA, for the caller to dispose.</summary>
     public async Task<CertificateAuthority> AuthorityAsync(CancellationToken cancel = default)
@@ -83,16 +83,15 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
     public async Task<string> TrustPemAsync(CancellationToken cancel = default) => (await ReadAuthorityAsync(cancel)).Record.TrustPem;
 
     /// <summary>What nodes are told with each heartbeat; at most a second old.</summary>
-    internal async Task<TrustState> TrustAsync(CancellationToken cancel = default)
+    /// <remarks>
+    /// Every heartbeat asks, so callers share a read that is in progress. Otherwise a busy manager would start thousands, and each would
+    /// make it busier.
+    /// </remarks>
+    internal Task<TrustState> TrustAsync(CancellationToken cancel = default)
     {
-        if (_trust is { } kept && time.GetElapsedTime(kept.ReadAt) < TrustAge)
-            return kept.State;
-        var now = time.GetTimestamp();
-        var (record, _) = await ReadAuthorityAsync(cancel);
-        var authorities = TrustBundle.Parse(record.TrustPem);
-        var state = new TrustState(record.Phase, record.TrustPem, TrustBundle.Hash(authorities), TrustBundle.Fingerprint(authorities[0]));
-        _trust = (state, now);
-        return state;
+        if (_trust is not { State: { IsFaulted: false, IsCanceled: false } } kept || time.GetElapsedTime(kept.BeganAt) >= TrustAge)
+            _trust = kept = new TrustReading(time.GetTimestamp(), ReadTrustAsync());
+        return kept.State.WaitAsync(cancel);
     }
 
     /// <summary>Begins to replace the CA: nodes are told to trust the new one too.</summary>
@@ -379,4 +378,13 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             throw Refuse.Unavailable(e);
         }
     }
+
+    private async Task<TrustState> ReadTrustAsync()
+    {
+        var (record, _) = await ReadAuthorityAsync(CancellationToken.None);
+        var authorities = TrustBundle.Parse(record.TrustPem);
+        return new TrustState(record.Phase, record.TrustPem, TrustBundle.Hash(authorities), TrustBundle.Fingerprint(authorities[0]));
+    }
+
+    private sealed record TrustReading(long BeganAt, Task<TrustState> State);
 }

@@ -277,4 +277,18 @@ public sealed class JoinTests
         NodeIdentity.Delete(f.Directory.Path);
         Assert.Null(NodeIdentity.Load(f.Directory.Path));
     }
+
+    [Fact]
+    public async Task Heartbeats_share_one_read_of_the_trusted_CAs_each_second()
+    {
+        await using var f = await ApiFixture.StartAsync();
+        var time = new ManualTime();
+        var secrets = new ClusterSecrets(f.Store, time);
+
+        var states = await Task.WhenAll(Enumerable.Range(0, 1000).Select(_ => secrets.TrustAsync()));
+
+        Assert.All(states, state => Assert.Same(states[0], state));
+        time.Advance(TimeSpan.FromSeconds(1));
+        Assert.NotSame(states[0], await secrets.TrustAsync());
+    }
 }
