@@ -65,6 +65,7 @@ public sealed class ClsactFilters(NetlinkSocket socket, string prefix, string ow
         var all = _tc.Filters(link, egress);
         var filters = all.Where(filter => filter.Handle != 0).ToList();
         var programId = program.Id;
+        string? problem = null;
         var current = filters.Find(filter => IsMine(filter) && filter.ProgramId == programId);
         if (current is null || !filters.TakeWhile(HasPrefix).Contains(current))
         {
@@ -83,13 +84,14 @@ public sealed class ClsactFilters(NetlinkSocket socket, string prefix, string ow
                 // Behind another classifier the program still sees every packet for which that one has no verdict.
                 if (current is null)
                     _tc.AddBpf(added with { Priority = FreePriority(all) }, program.Fd);
-                return "a non-BPF tc filter has priority 1 and runs before OverlayNet's filter; give that filter a higher priority number";
+                problem = "a non-BPF tc filter has priority 1 and runs before OverlayNet's filter; " +
+                    "give that filter a higher priority number";
             }
         }
         // Only now, so that the hook is never without the program.
         foreach (var replaced in filters.Where(filter => IsMine(filter) && filter != current))
             _tc.DeleteBpf(replaced);
-        return null;
+        return problem;
     }
 
     private static ushort FreePriority(List<TcFilter> filters) =>

@@ -40,6 +40,21 @@ public abstract class ClsactAnswersContract(bool tcx) : KernelAnswersNetwork(tcx
     }
 
     [Fact]
+    public void Filters_do_not_pile_up_behind_another_classifier()
+    {
+        Shell.Run($"tc -n {NetworkNetns} filter delete dev {Device} ingress");
+        Shell.Run($"tc -n {NetworkNetns} filter add dev {Device} ingress prio 1 u32 match ip dst 192.0.2.1");
+        for (var round = 0; round < 3; round++)
+        {
+            Answers.Detach(Attached);
+            Attach();
+        }
+
+        AssertAnsweredInKernel();
+        Assert.Equal(1, Shell.Run($"tc -n {NetworkNetns} filter show dev {Device} ingress").AsSpan().Count("overlaynet-dns-"));
+    }
+
+    [Fact]
     public void A_successor_without_kernel_answers_is_not_overruled_by_the_filter()
     {
         using var socket = Connect(Gateway4);
