@@ -89,8 +89,9 @@ internal sealed class FlowRules(VipNetwork initial)
         if (target is null)
             return flow.HasDestinationNat && (_removed.Contains(vip) || (isFirst && WasBalanced(flow, task)));
         var isFromOutside = task is null && !Network.IsInSubnet(asked.Source);
+        // What a container routes from outside the subnet gets no reply unless the container translates it.
         if (!flow.HasDestinationNat && target.IsTranslated)
-            return task is null || IsTranslatedInContainers(vip);
+            return task is null || IsTranslatedInContainers(vip) || !Network.IsInSubnet(flow.Reply.Destination);
         if (!flow.HasDestinationNat)
             return task is null ? isFromOutside && Network.HostAccess : !task.Has(asked.Source);
         // Masqueraded with the node's own address, which went with its last container.

@@ -57,7 +57,51 @@ public sealed class UntrackedContainerTests : IDisposable
         _backend.Remove();
 
         senders.ForEach(sender => Follows(sender, "web2"));
-        Assert.False(HasBalancerTable(_client));
+    }
+
+    [Fact]
+    public void A_router_has_a_table_so_that_its_clients_reach_the_service_from_their_own_addresses()
+    {
+        var inner = _lab.Nest(_client);
+        Commands.AsRootIn(_client.Netns, "nft", "flush", "chain", "inet", "own", "out").Succeeded();
+        Commands.AsRootIn(_backend.Netns, "sh", "-ec",
+            $"ip route add 172.31.0.0/24 via {_client.Address}; ip route add fd31::/64 via {_client.Address6}").Succeeded();
+        Wait.Until("the router has the service", () => Ruleset().Contains(Vip6));
+
+        Assert.All([false, true], udp =>
+            Assert.Equal(["172.31.0.2", "fd31::2"], BothFamilies.Select(web => _lab.Ask(inner, web, udp, timeoutMs: 20_000)[1])));
+
+        Commands.AsRootIn(_client.Netns, "ip", "link", "delete", "down0").Succeeded();
+        Wait.Until("forwarding alone needs no rules", () => !Ruleset().Contains(Vip4));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_udp_socket_keeps_its_address_after_a_time_without_backends_or_with_another_balancer(bool viaNft)
+    {
+        if (viaNft)
+        {
+            _lab.Do("service update --balancer nft web");
+            Wait.Until("nftables alone has the service", () => (string?)_lab.Two.CliJson("status")["services"]![0]!["balancer"] == "nft");
+        }
+        var senders = BothFamilies.Select(web => _lab.Open(_client.Netns, web, udp: true)).ToList();
+        senders.ForEach(sender => Follows(sender, "web1"));
+
+        if (viaNft)
+        {
+            _lab.Do("service update --balancer auto web");
+            Wait.Until("the table is gone", () => !HasBalancerTable(_client));
+        }
+        else
+        {
+            _backend.Remove();
+            Wait.Until("the sockets wait at the VIP", () => _client.Exec("ss", "-un").Output.Contains(Web));
+            _lab.Backend("web2", _lab.One, "web");
+        }
+
+        Wait.Until("the backend sees the client",
+            () => senders.Select(sender => Ask(sender).ElementAtOrDefault(1)).SequenceEqual([_client.Address, _client.Address6]));
     }
 
     [Fact]

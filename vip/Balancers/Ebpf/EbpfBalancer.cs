@@ -290,7 +290,8 @@ public sealed class EbpfBalancer : IBalancer
     /// </summary>
     private void Reap(IReadOnlyList<VipNetwork> networks, List<VipChange> changes, List<VipError> errors)
     {
-        var overdue = _tables!.Overdue();
+        Say(_tables!.Waiting.Reconnect(networks), "connected to their first backends");
+        var overdue = _tables.Overdue();
         List<Departed> suspects = [.. _tables.TakeSuspects(), .. overdue];
         if (suspects.Count > 0)
         {

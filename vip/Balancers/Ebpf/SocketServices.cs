@@ -41,6 +41,8 @@ internal sealed class SocketServices
 
     internal SocketMaps Maps => _storage.Maps;
 
+    internal WaitingSockets Waiting { get; } = new();
+
     /// <summary>Those whose sockets may still speak to them.</summary>
     internal IReadOnlyCollection<Departed> Departed => _departed.Values;
 
@@ -247,6 +249,7 @@ internal sealed class SocketServices
         if (!write)
             return;
         _services[(network.Id, service.Id)] = next;
+        Waiting.Note(network.Id, served?.Service, service);
         if (served?.Service is not { } old || !old.Addresses.SequenceEqual(service.Addresses)
             || !old.BalancedPorts.SequenceEqual(service.BalancedPorts))
         {

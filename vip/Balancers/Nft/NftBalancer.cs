@@ -1,7 +1,6 @@
 using System.Net;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
-using OverlayNet.Vip.Balancers.Ebpf;
 
 namespace OverlayNet.Vip.Balancers.Nft;
 
@@ -16,6 +15,7 @@ public sealed class NftBalancer : IBalancer
     private readonly Dictionary<(string Network, NfFamily Family, bool IsSubset), NftImage> _images = [];
     private readonly Dictionary<string, NftNamespace> _namespaces = [];
     private readonly BackgroundCloser _closer = new();
+    private readonly FullTableContainers _fullTables = new();
     private readonly string _prefix;
     private bool _disposed;
     private BalancerAvailability? _availability;
@@ -99,10 +99,7 @@ public sealed class NftBalancer : IBalancer
         var wanted = new Dictionary<string, List<NftImage>>();
         var unsettled = new HashSet<string>();
         var aliases = MergeAliases(config);
-        // eBPF leaves out some networks of such a container, whose backends must still see its address.
-        var beyondEbpf = config.Networks.SelectMany(network => network.ContainerServices is null ? [] : network.Tasks)
-            .CountBy(task => aliases.GetValueOrDefault(task.NetnsPath, task.NetnsPath))
-            .Where(networks => networks.Value > SocketTables.MaxNetworks).Select(networks => networks.Key).ToHashSet();
+        var beyondEbpf = _fullTables.Find(config, aliases);
         foreach (var network in config.Networks)
         {
             foreach (var (given, isNetwork) in PathsOf(network))

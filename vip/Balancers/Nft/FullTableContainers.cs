@@ -1,0 +1,61 @@
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
+using OverlayNet.Vip.Balancers.Ebpf;
+
+namespace OverlayNet.Vip.Balancers.Nft;
+
+/// <summary>
+/// Finds the containers that need NAT rules even for the services that eBPF balances: those on more networks than eBPF serves, and
+/// routers. The network's namespace has no route back to a router's clients, so it cannot serve them.
+/// </summary>
+internal sealed class FullTableContainers
+{
+    // By path: the links of a container that forwards, as of its network's last comparison with the kernel.
+    private Dictionary<string, (int Networks, int Links)> _known = [];
+
+    /// <param name="aliases">For a namespace with several paths, the one that stands for it.</param>
+    /// <returns>The paths of their namespaces.</returns>
+    internal HashSet<string> Find(VipConfig config, Dictionary<string, string> aliases)
+    {
+        var containers =
+            from network in config.Networks
+            from task in network.Tasks
+            group network by aliases.GetValueOrDefault(task.NetnsPath, task.NetnsPath) into networks
+            where networks.Any(UsesEbpf)
+            select networks;
+        var (before, found) = (_known, new HashSet<string>());
+        _known = [];
+        foreach (var networks in containers)
+        {
+            var (path, count) = (networks.Key, networks.Count());
+            var links = before.TryGetValue(path, out var known) && known.Networks == count && !networks.Any(config.Compares)
+                ? known.Links
+                : CountForwardingLinks(path);
+            _known[path] = (count, links);
+            // Namespaces inherit the host's forwarding setting, so only a link that is not ours shows a router.
+            if (links > count || networks.Count(UsesEbpf) > SocketTables.MaxNetworks)
+                found.Add(path);
+        }
+        return found;
+    }
+
+    private static bool UsesEbpf(VipNetwork network) => network.ContainerServices is not null;
+
+    private static int CountForwardingLinks(string path)
+    {
+        const int loopback = 1;
+        try
+        {
+            using var netns = NetworkNamespace.Open(path);
+            using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
+            return new RouteNetconf(socket).Forwarding().Exists(setting => setting.Value != 0)
+                ? new RouteLinks(socket).Dump().Count(link => link is { IsUp: true, Index: not loopback })
+                : 0;
+        }
+        catch (KernelException)
+        {
+            // Writing its tables fails too, and reports why.
+            return 0;
+        }
+    }
+}
