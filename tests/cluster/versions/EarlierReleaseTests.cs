@@ -281,6 +281,13 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
     {
         var commit = Commands.Run("git", "-C", Tree.Root, "rev-parse", revision).Succeeded().Text;
         var tree = Directory.CreateDirectory($"/var/cache/overlaynet-test/release-{commit}").FullName;
+        // The virtual machines and the data path benchmark use this package too.
+        if (commit.StartsWith(Releases.OfA08996e, StringComparison.Ordinal))
+        {
+            var package = Commands.Run(TimeSpan.FromMinutes(14), Path.Combine(Tree.Root, "tools/lib/released-package"), commit);
+            Commands.Run("dpkg-deb", "--extract", package.Succeeded().Text, tree).Succeeded();
+            return Path.Combine(tree, "usr/lib/overlaynet");
+        }
         Commands.Run("bash", "-c", "git -C \"$0\" archive $1 | tar -xC $2", Tree.Root, commit, tree).Succeeded();
         Commands.Run(TimeSpan.FromMinutes(14), Path.Combine(tree, "tools", "build")).Succeeded();
         return Path.Combine(tree, "out");
