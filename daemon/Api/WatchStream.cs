@@ -19,14 +19,14 @@ internal static class WatchStream
     {
         var (from, context) = (call.Number("from"), call.Context);
         await RefuseDivergedAsync(call, from);
+        var incarnation = call.Number("incarnation") ?? call.Current.Incarnation;
         // An open watch must not hold up the daemon's stop.
         using var ends = call.UntilAbortedOrStopping();
         // An agent's copy without a history came through an earlier release, which drops the kinds of objects that it does not know.
         var isPartial = context.Request.Headers.ContainsKey(Protocol.ManagersHeader)
             && string.IsNullOrEmpty(context.Request.Headers[Protocol.HistoryHeader]);
-        var lines = call.Registry.Replica.Feed.ReadAsync(
-            from is null or < 0 ? null : from, call.Number("incarnation") ?? call.Current.Incarnation, call.Services.Time, ends.Token,
-            isPartial);
+        IAsyncEnumerable<ReadOnlyMemory<byte>> Lines(PendingKeepalive? keepalive) => call.Registry.Replica.Feed.ReadAsync(
+            from is null or < 0 ? null : from, incarnation, call.Services.Time, ends.Token, isPartial, keepalive);
         try
         {
             if (context.Request.Headers.Upgrade == Protocol.WatchWithHeartbeats
@@ -35,7 +35,9 @@ internal static class WatchStream
                 context.Response.Headers.Upgrade = Protocol.WatchWithHeartbeats;
                 var stream = await upgrade.UpgradeAsync();
                 using var writing = new SemaphoreSlim(1);
-                Task[] both = [SendAsync(lines, stream, writing, ends.Token), ListenAsync(call, stream, writing, ends.Token)];
+                var keepalive = new PendingKeepalive();
+                Task[] both =
+                    [SendAsync(Lines(keepalive), stream, writing, ends.Token), ListenAsync(call, stream, writing, keepalive, ends.Token)];
                 await Task.WhenAny(both);
                 await ends.CancelAsync();
                 await Task.WhenAll(both);
@@ -43,7 +45,7 @@ internal static class WatchStream
             }
             context.Response.ContentType = "application/x-ndjson";
             context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
-            await foreach (var line in lines)
+            await foreach (var line in Lines(null))
                 await context.Response.BodyWriter.WriteAsync(line, ends.Token);
         }
         catch (Exception e) when (e is OperationCanceledException or IOException && ends.IsCancellationRequested)
@@ -106,7 +108,8 @@ internal static class WatchStream
         }
     }
 
-    private static async Task ListenAsync(ApiCall call, Stream stream, SemaphoreSlim writing, CancellationToken cancel)
+    private static async Task ListenAsync(ApiCall call, Stream stream, SemaphoreSlim writing, PendingKeepalive keepalive,
+        CancellationToken cancel)
     {
         // Zero-byte reads: no buffer is held while an agent says nothing.
         var reader = PipeReader.Create(stream, new StreamPipeReaderOptions(leaveOpen: true, useZeroByteReads: true));
@@ -114,9 +117,9 @@ internal static class WatchStream
         {
             while (buffer.PositionOf((byte)'\n') is { } end)
             {
-                byte[] answer = [(byte)Protocol.HeartbeatAnswer, .. await AnswerToAsync(call, buffer.Slice(0, end).ToArray()), (byte)'\n'];
+                var answer = await AnswerToAsync(call, buffer.Slice(0, end).ToArray());
                 await writing.WaitAsync(cancel);
-                await stream.WriteAsync(answer, cancel);
+                await stream.WriteAsync((byte[])[(byte)Protocol.HeartbeatAnswer, .. answer, (byte)'\n', .. keepalive.Take()], cancel);
                 writing.Release();
                 buffer = buffer.Slice(buffer.GetPosition(1, end));
             }

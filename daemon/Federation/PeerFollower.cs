@@ -92,8 +92,8 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
     private Contact ContactOf(Peer peer) => _contacts.GetOrAdd(peer.SecretHash, _ => new Contact());
 
     /// <summary>The first manager that is heard does it. Two at once do no harm.</summary>
-    private bool IsThisManagersTurn() => !registry.IsStale && !registry.Current.Nodes.Values.Any(node =>
-        node.Role == NodeRole.Manager && WitnessRules.DutyOrder.Compare(node, registry.Current.Nodes.GetValueOrDefault(nodeId)) < 0
+    private bool IsThisManagersTurn() => !registry.IsStale && !registry.Current.Managers.Any(node =>
+        WitnessRules.DutyOrder.Compare(node, registry.Current.Nodes.GetValueOrDefault(nodeId)) < 0
             && registry.Heartbeats.SinceHeard(node.Id) < ManagerSilent);
 
     private async Task AskAsync(Peer peer, CancellationToken stop)

@@ -8,7 +8,8 @@ namespace OverlayNet.Daemon.Health;
 
 internal sealed partial class HealthDesk
 {
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(250);
+    private const int FewNodes = 500, PausePerWork = 20;
+    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(250), MaxPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan AfterFailure = TimeSpan.FromMilliseconds(200);
 
     private Snapshot? _saidOf;
@@ -20,7 +21,11 @@ internal sealed partial class HealthDesk
             try
             {
                 await _wake.WaitAsync(Look, stop);
+                var began = _time.GetTimestamp();
                 await DecideOnceAsync();
+                // An overloaded manager hears nodes late, which gives it all their backends to decide on and would overload it more.
+                if (_registry.Current.Nodes.Count > FewNodes && _time.GetElapsedTime(began) * PausePerWork is var pause)
+                    await Task.Delay(pause < MaxPause ? pause : MaxPause, _time, stop);
             }
             catch (Exception e) when (e is RegistryException or RegistryStoreException
                 || (e is OperationCanceledException && !stop.IsCancellationRequested))

@@ -42,6 +42,8 @@ internal sealed class OverlayProber(string nodeId, Func<Snapshot> current, TimeP
     private IEnumerable<Path> Paths(Snapshot snapshot)
     {
         var networks = LocalNetworks.WithIngress(snapshot, nodeId).ToList();
+        if (networks.Count == 0)
+            return [];
         var ingress = new Lazy<IngressAddresses>(() => new(snapshot.Nodes.Keys));
         return (from node in snapshot.DataNodes.Shuffle()
                 where node.Id != nodeId && node.State == NodeState.Ready && snapshot.EndpointsOf(node).Any(one => one.ServiceId is not null)

@@ -13,8 +13,11 @@ internal sealed class HandshakeQueue(TimeProvider time)
 {
     public const int AtOnce = 32;
 
-    // A client that stalls in its handshake gives its place up after LongestTurn, and goes on without one.
-    private static readonly TimeSpan LongestTurn = TimeSpan.FromSeconds(1), LongestWait = TimeSpan.FromSeconds(10);
+    // A client that stalls in its handshake gives its place up after MaxTurn, and goes on without one.
+    private static readonly TimeSpan MaxTurn = TimeSpan.FromSeconds(1);
+
+    // Dropping a client that still waits only makes it connect again.
+    private static readonly TimeSpan MaxWait = TimeSpan.FromMinutes(1);
 
     // The newest first: whoever has waited long is about to give up, and the work would be lost.
     private readonly ConcurrencyLimiter _places = new(new ConcurrencyLimiterOptions
@@ -40,7 +43,7 @@ internal sealed class HandshakeQueue(TimeProvider time)
         if (await PlaceAsync(connection.ConnectionClosed) is not { } place)
             return;
         // Always cancelled, which frees its timer. Disposing of it could overtake the timer's callback and lose the place for good.
-        var turn = new CancellationTokenSource(LongestTurn, time);
+        var turn = new CancellationTokenSource(MaxTurn, time);
         turn.Token.Register(place.Dispose);
         connection.Items[this] = turn;
         try
@@ -58,8 +61,8 @@ internal sealed class HandshakeQueue(TimeProvider time)
     /// <returns>Null: the client has gone, or has waited too long.</returns>
     private async Task<RateLimitLease?> PlaceAsync(CancellationToken closed)
     {
-        using var patience = new CancellationTokenSource(LongestWait, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(closed, patience.Token);
+        using var timeout = new CancellationTokenSource(MaxWait, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(closed, timeout.Token);
         try
         {
             return await _places.AcquireAsync(1, either.Token);

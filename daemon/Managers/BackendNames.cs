@@ -84,9 +84,8 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
     }
 
     /// <summary>One manager asks for all: the first by id that is heard. A witness may see other DNS servers, so it is last.</summary>
-    private bool IsTurn(Snapshot snapshot) => snapshot.Nodes.Values
-        .Where(node => node.Role == NodeRole.Manager
-            && (node.Id == nodeId || (registry.Heartbeats.SinceHeard(node.Id) is { } silence && silence < SilentAfter)))
+    private bool IsTurn(Snapshot snapshot) => snapshot.Managers
+        .Where(node => node.Id == nodeId || registry.Heartbeats.SinceHeard(node.Id) < SilentAfter)
         .Order(WitnessRules.DutyOrder).FirstOrDefault()?.Id == nodeId;
 
     /// <returns>In an order that does not depend on the answer's.</returns>

@@ -21,9 +21,9 @@ internal sealed class HealthSharing(Func<Snapshot> registry, string nodeId, Http
     /// <summary>To every other manager; returns at once.</summary>
     public void Pass(HealthReport report)
     {
-        foreach (var node in registry().Nodes.Values)
+        foreach (var node in registry().Managers)
         {
-            if (node.Role == NodeRole.Manager && node.Id != nodeId)
+            if (node.Id != nodeId)
                 _queues.GetOrAdd(node.Id, Open).Writer.TryWrite(report);
         }
     }

@@ -382,8 +382,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     }
 
     /// <summary>The managers before this one, by id, have restarted their members already.</summary>
-    private bool IsTurn() => Registry is { } registry && registry.Current.Nodes.Values
-        .Where(n => n.Role == NodeRole.Manager && string.CompareOrdinal(n.Id, NodeId) < 0)
+    private bool IsTurn() => Registry is { } registry && registry.Current.Managers
+        .Where(n => string.CompareOrdinal(n.Id, NodeId) < 0)
         .All(n => registry.Heartbeats.NodeTrusts().Any(t => t.Name == n.Name && t.Said?.Trust == _identity.Current.TrustHash));
 
     /// <summary>Goes on with the replacement of the CA when no node is waited for any more. Every manager does; the store lets

@@ -43,10 +43,9 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
         using var timer = new PeriodicTimer(Period, time);
         while (!cancel.IsCancellationRequested)
         {
-            var report = JsonSerializer.SerializeToUtf8Bytes(own(), ManagersJson.Default.ManagerReport);
-            await Task.WhenAll(registry().Nodes.Values
-                .Where(node => node.Role == NodeRole.Manager && node.Id != nodeId)
-                .Select(node => ExchangeAsync(node, report, cancel)));
+            var report = new Lazy<byte[]>(() => JsonSerializer.SerializeToUtf8Bytes(own(), ManagersJson.Default.ManagerReport));
+            await Task.WhenAll(registry().Managers.Where(node => node.Id != nodeId)
+                .Select(node => ExchangeAsync(node, report.Value, cancel)));
             try
             {
                 await timer.WaitForNextTickAsync(cancel);

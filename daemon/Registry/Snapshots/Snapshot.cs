@@ -17,6 +17,7 @@ public sealed partial class Snapshot
     private const string UsualInterface = "eth0";
 
     private static readonly ConditionalWeakTable<ImmutableDictionary<string, Node>, IPAddress[]> NameServersByNodes = [];
+    private static readonly ConditionalWeakTable<ImmutableDictionary<string, Node>, Node[]> ManagersByNodes = [];
     private static readonly ImmutableHashSet<string> NoIds = ImmutableHashSet<string>.Empty;
 
     // An ImmutableDictionary for each kind, at ObjectKind.Index.
@@ -72,8 +73,8 @@ public sealed partial class Snapshot
     public ImmutableDictionary<string, Node> Nodes => All(Kinds.Node);
 
     /// <summary>In the order of their names.</summary>
-    public IEnumerable<Node> Managers =>
-        Nodes.Values.Where(node => node.Role == NodeRole.Manager).OrderBy(node => node.Name, StringComparer.Ordinal);
+    public IEnumerable<Node> Managers => ManagersByNodes.GetValue(Nodes,
+        nodes => [.. nodes.Values.Where(node => node.Role == NodeRole.Manager).OrderBy(node => node.Name, StringComparer.Ordinal)]);
 
     /// <summary>The nodes that carry traffic: all but witnesses.</summary>
     public IEnumerable<Node> DataNodes => Nodes.Values.Where(node => !node.Witness);

@@ -15,7 +15,10 @@ namespace OverlayNet.Daemon.Registry;
 /// majority.</param>
 internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<CancellationToken, Task<bool>>? confirm = null)
 {
-    private static readonly TimeSpan LifeSign = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan KeepaliveInterval = TimeSpan.FromSeconds(1);
+
+    // If heartbeats stop, twice this can pass without a keepalive. Agents give up after 5 s.
+    private static readonly TimeSpan HeartbeatWait = TimeSpan.FromSeconds(2);
 
     // A write to a watcher costs about 40 us however little it says. So each of very many waits a little after one, and then gets all that
     // has happened in one write: 0.4 s for 5,000 watchers.
@@ -25,6 +28,7 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
     private readonly RecentLog<(long Revision, ReadOnlyMemory<byte> Line, string? History)> _log = new(revisions);
     private readonly SharedSnapshot _shared = new();
     private Snapshot _newest = Snapshot.Empty;
+    private volatile Keepalive? _keepalive;
     private int _watchers, _rewinds;
 
     /// <summary>Begins anew: every watcher gets a snapshot, but for those that lack no more than what is recent.</summary>
@@ -56,18 +60,20 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
     /// <param name="have">The revision the watcher has; null: none, so a snapshot first.</param>
     /// <param name="incarnation">The incarnation that <paramref name="have"/> is of.</param>
     /// <param name="isPartial">The watcher's copy may lack objects, so it gets a snapshot that is at least as new.</param>
-    public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(
-        long? have, long incarnation, TimeProvider time, [EnumeratorCancellation] CancellationToken cancel, bool isPartial = false)
+    /// <param name="pending">Of a watcher that sends heartbeats. Used while there are many watchers.</param>
+    public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(long? have, long incarnation, TimeProvider time,
+        [EnumeratorCancellation] CancellationToken cancel, bool isPartial = false, PendingKeepalive? pending = null)
     {
         Interlocked.Increment(ref _watchers);
         try
         {
             var rewinds = Volatile.Read(ref _rewinds);
-            await foreach (var piece in PiecesAsync(have, incarnation, isPartial, time, cancel))
+            await foreach (var piece in PiecesAsync(have, incarnation, isPartial, pending, time, cancel))
             {
                 if (Volatile.Read(ref _rewinds) != rewinds)
                     yield break;
-                yield return piece;
+                if (!piece.IsEmpty)
+                    yield return piece;
             }
         }
         finally
@@ -76,8 +82,8 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
         }
     }
 
-    private async IAsyncEnumerable<ReadOnlyMemory<byte>> PiecesAsync(
-        long? have, long incarnation, bool isPartial, TimeProvider time, [EnumeratorCancellation] CancellationToken cancel)
+    private async IAsyncEnumerable<ReadOnlyMemory<byte>> PiecesAsync(long? have, long incarnation, bool isPartial,
+        PendingKeepalive? pending, TimeProvider time, [EnumeratorCancellation] CancellationToken cancel)
     {
         var next = have + 1;
         var isUpToDate = confirm is null;
@@ -93,7 +99,7 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
                     continue;
                 yield return Line(new WatchMessage { Incarnation = incarnation, Revision = newest.Revision, Stale = true });
                 _log.Read(newest.Revision + 1, out var news);
-                await HappensAsync(news, time, cancel);
+                await HappensAsync(news, KeepaliveInterval, time, cancel);
                 continue;
             }
             // Of another incarnation, or ahead of everything there is (then what it has is not ours): start over.
@@ -120,8 +126,8 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
                 lines.ForEach(entry => joined.Write(entry.Line.Span));
                 next = lines[^1].Revision + 1;
                 yield return joined.WrittenMemory;
-                // Never so long that the watcher would miss its signs of life.
-                await Task.Delay(TimeSpan.FromTicks(Math.Min(PausePerWatcher.Ticks * _watchers, LifeSign.Ticks)), time, cancel);
+                // Never so long that the watcher would miss its keepalives.
+                await Task.Delay(TimeSpan.FromTicks(Math.Min(PausePerWatcher.Ticks * _watchers, KeepaliveInterval.Ticks)), time, cancel);
                 continue;
             }
             foreach (var (at, line, _) in lines)
@@ -129,21 +135,30 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
                 next = at + 1;
                 yield return line;
             }
-            if (lines.Count == 0 && !await HappensAsync(more, time, cancel))
-                yield return Line(new WatchMessage
-                {
-                    Incarnation = incarnation,
-                    Revision = next.Value - 1,
-                    Stale = stale?.Invoke() == true ? true : null,
-                });
+            if (lines.Count > 0)
+                continue;
+            var (carrier, sent) = (_watchers > FewWatchers ? pending : null, (Incarnation: incarnation, Revision: next.Value - 1));
+            carrier?.Offer(() => KeepaliveAt(sent.Incarnation, sent.Revision));
+            var hasChanged = await HappensAsync(more, carrier is null ? KeepaliveInterval : HeartbeatWait, time, cancel);
+            // An empty piece still lets the caller end the stream.
+            yield return carrier?.Withdraw() == true || hasChanged ? default : KeepaliveAt(sent.Incarnation, sent.Revision);
         }
     }
 
-    private static async Task<bool> HappensAsync(Task more, TimeProvider time, CancellationToken cancel)
+    /// <summary>Idle watchers all get the same line.</summary>
+    private byte[] KeepaliveAt(long incarnation, long revision)
     {
-        // Not by a time-out's exception, which would cost more than the sign of life itself.
+        var key = (incarnation, revision, IsStale: stale?.Invoke() == true);
+        if (_keepalive is not { } last || last.Key != key)
+            _keepalive = last = new(key, Line(new() { Incarnation = incarnation, Revision = revision, Stale = key.IsStale ? true : null }));
+        return last.Line;
+    }
+
+    private static async Task<bool> HappensAsync(Task more, TimeSpan timeout, TimeProvider time, CancellationToken cancel)
+    {
+        // Not by a time-out's exception, which would cost more than the keepalive itself.
         using var over = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        await Task.WhenAny(more, Task.Delay(LifeSign, time, over.Token));
+        await Task.WhenAny(more, Task.Delay(timeout, time, over.Token));
         over.Cancel();
         cancel.ThrowIfCancellationRequested();
         return more.IsCompleted;
@@ -156,4 +171,6 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
         json[^1] = (byte)'\n';
         return json;
     }
+
+    private sealed record Keepalive((long, long, bool) Key, byte[] Line);
 }

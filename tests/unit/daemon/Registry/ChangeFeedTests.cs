@@ -95,6 +95,26 @@ public sealed class ChangeFeedTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => next);
     }
 
+    [Fact]
+    public async Task With_many_watchers_the_keepalive_goes_with_a_heartbeat_or_else_alone()
+    {
+        var (feed, pending) = (Started(), new PendingKeepalive());
+        var others = Enumerable.Range(0, 500).Select(_ => Next(Watch(feed, 7))).ToList();
+        await using var watcher = feed.ReadAsync(7, 0, _time, default, pending: pending).GetAsyncEnumerator();
+        var next = Next(watcher);
+        _time.Advance(TimeSpan.FromSeconds(2));
+        Assert.Equal(7, (await next).Revision);
+        await Task.WhenAll(others);
+
+        next = Next(watcher);
+        Assert.Equal(7, JsonSerializer.Deserialize(pending.Take(), OverlayNetJson.Default.WatchMessage)!.Revision);
+        _time.Advance(TimeSpan.FromSeconds(2));
+        Add(feed, 1);
+
+        Assert.Equal(8, (await next).Revision);
+        Assert.Empty(pending.Take());
+    }
+
     private ChangeFeed Started()
     {
         var feed = new ChangeFeed(Kept);
