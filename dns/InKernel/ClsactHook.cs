@@ -17,7 +17,7 @@ namespace OverlayNet.Dns.InKernel;
 internal sealed class ClsactHook(BpfMap slot, uint filterProgramId) : IDeviceHook
 {
     private const uint OnlySlot = 0;
-    private const int NotFound = 2;
+    private const int NotFound = 2, MaxStackBytes = 512;
 
     public int Fd => slot.Fd;
 
@@ -66,6 +66,8 @@ internal sealed class ClsactHook(BpfMap slot, uint filterProgramId) : IDeviceHoo
     private static BpfInstruction[] JumpTo(BpfMap slot)
     {
         var code = new BpfAssembler();
+        // Without a JIT, the next program runs on this one's stack, which Linux 7.2 makes only as large as this one needs.
+        code.Store(BpfSize.Double, BpfRegister.Frame, -MaxStackBytes, 0);
         code.LoadMap(BpfRegister.R2, slot.Fd);
         code.Move(BpfRegister.R3, (int)OnlySlot);
         code.Call(BpfHelper.TailCall);
