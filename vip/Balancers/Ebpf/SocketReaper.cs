@@ -31,27 +31,33 @@ internal sealed class SocketReaper(SocketMaps maps, IReadOnlyCollection<string> 
         var bound = new Dictionary<uint, IPEndPoint>();
         Visit([VipPort.Udp],
             (_, found, origin) => found.Inode != 0 && !agrees(origin, found.Remote) && bound.TryAdd(found.Inode, origin.Vip));
-        if (bound.Count == 0)
-            return default;
-        var holders = ForeignSockets.Find(bound.Keys.ToHashSet());
-        var moved = 0;
-        var lost = new HashSet<uint>(bound.Keys.Where(inode => !holders.ContainsKey(inode)));
+        var lost = Connect(bound);
+        var destroyed = lost.Count == 0
+            ? 0
+            : Visit([VipPort.Udp], (netlink, found, _) => lost.Contains(found.Inode) && SockDiag.Destroy(netlink, found));
+        return (bound.Count - lost.Count, destroyed);
+    }
+
+    /// <summary>Connects other processes' datagram sockets, given by inode, to these peers.</summary>
+    /// <returns>The sockets whose owner cannot be seen, or that the kernel did not connect.</returns>
+    internal static HashSet<uint> Connect(Dictionary<uint, IPEndPoint> peers)
+    {
+        if (peers.Count == 0)
+            return [];
+        var holders = ForeignSockets.Find(peers.Keys.ToHashSet());
+        var lost = peers.Keys.Where(inode => !holders.ContainsKey(inode)).ToHashSet();
         foreach (var (inode, holder) in holders)
         {
             try
             {
-                ForeignSockets.Connect(holder, inode, bound[inode]);
-                moved++;
+                ForeignSockets.Connect(holder, inode, peers[inode]);
             }
             catch (KernelException)
             {
                 lost.Add(inode);
             }
         }
-        var destroyed = lost.Count == 0
-            ? 0
-            : Visit([VipPort.Udp], (netlink, found, _) => lost.Contains(found.Inode) && SockDiag.Destroy(netlink, found));
-        return (moved, destroyed);
+        return lost;
     }
 
     private int Visit(ReadOnlySpan<byte> protocols, Func<NetlinkSocket, DiagSocket, SocketOrigin, bool> act)

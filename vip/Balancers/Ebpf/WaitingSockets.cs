@@ -30,20 +30,7 @@ internal sealed class WaitingSockets
             where socket.Inode != 0 && _due.Contains((network.Id, peer.IsIPv4MappedToIPv6 ? peer.MapToIPv4() : peer))
             select (socket.Inode, socket.Remote)).DistinctBy(socket => socket.Inode).ToDictionary();
         _due.Clear();
-        var moved = 0;
-        foreach (var (inode, holder) in peers.Count == 0 ? [] : ForeignSockets.Find(peers.Keys.ToHashSet()))
-        {
-            try
-            {
-                ForeignSockets.Connect(holder, inode, peers[inode]);
-                moved++;
-            }
-            catch (KernelException)
-            {
-                // Its owner has closed it, or the service lacks its port.
-            }
-        }
-        return moved;
+        return peers.Count - SocketReaper.Connect(peers).Count;
     }
 
     private static IEnumerable<IPAddress> ServedVips(VipService service) =>
