@@ -13,7 +13,7 @@ internal sealed class HandshakeQueue(TimeProvider time)
 {
     public const int AtOnce = 32;
 
-    // A client that stalls in its handshake gives its place up after MaxTurn, and goes on without one.
+    // A stalled handshake releases its permit after this time, and continues without one.
     private static readonly TimeSpan MaxTurn = TimeSpan.FromSeconds(1);
 
     // Dropping a client that still waits only makes it connect again.
