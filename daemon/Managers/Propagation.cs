@@ -38,7 +38,8 @@ internal sealed class Propagation(Action askOtherManagers, TimeProvider time)
             }
             if (awaited.Exists(node => !node.Direct))
                 askOtherManagers();
-            await Task.Delay(pause, time, cancellation);
+            // The pause is for other managers' nodes, and for nodes that fall silent.
+            await await Task.WhenAny(Task.Delay(pause, time, cancellation), Task.WhenAll(awaited.Select(node => node.Next)));
         }
     }
 

@@ -6,7 +6,8 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>What a node's last heartbeat said about its progress.</summary>
 /// <param name="Age">Time since that heartbeat.</param>
 /// <param name="Direct">The node sends its heartbeats to this manager, not to another.</param>
-internal sealed record NodeProgress(Node Node, long AppliedRevision, TimeSpan Age, bool Direct);
+/// <param name="Next">Completes when the node's next heartbeat is known.</param>
+internal sealed record NodeProgress(Node Node, long AppliedRevision, TimeSpan Age, bool Direct, Task Next);
 
 /// <summary>What heartbeats tell; kept in memory only.</summary>
 /// <remarks>
@@ -19,6 +20,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     private const int MaxTimeoutsInWave = 10;
     private readonly ConcurrentDictionary<string, Beat> _beats = new();
     private readonly ConcurrentDictionary<TimeSpan, ReconnectWave> _waves = new(concurrencyLevel: 1, capacity: 2);
+    private readonly ConcurrentDictionary<string, TaskCompletionSource> _nextBeats = new();
     private long _listeningSince = time.GetTimestamp();
     private long _lastLook = time.GetTimestamp();
 
@@ -40,6 +42,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
             heartbeat.Issuer,
             SkewMs: heartbeat.UnixMs > 0 ? SkewOf(heartbeat) : null,
             FailingNetworks: heartbeat.FailingNetworks, Observations: heartbeat.Observations);
+        WakeWaiters(heartbeat.NodeId);
     }
 
     /// <summary>A delayed heartbeat looks like a clock that is behind, so a small step back is believed only if it lasts.</summary>
@@ -59,7 +62,10 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
         var told = new Beat(at, beat.AppliedRevision, beat.LatenessMs, beat.Trust, beat.Issuer, Direct: false,
             FailingNetworks: beat.FailingNetworks, Observations: beat.Observations);
         CountReturn(Silence(beat.NodeId) - time.GetElapsedTime(at));
-        _beats.AddOrUpdate(beat.NodeId, told, (_, known) => known.At >= at ? known : told);
+        var applied = Last(beat.NodeId)?.AppliedRevision;
+        // Waiters ask the other managers again when they wake up, so an answer without progress must not wake them.
+        if (_beats.AddOrUpdate(beat.NodeId, told, (_, known) => known.At >= at ? known : told).AppliedRevision != applied)
+            WakeWaiters(beat.NodeId);
     }
 
     /// <summary>What other managers have to know: the heartbeats that come here.</summary>
@@ -88,16 +94,25 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     internal Beat? Last(string nodeId) => _beats.GetValueOrDefault(nodeId);
 
     /// <summary>A node that this manager has not heard since its own start counts as heard then, unless it is known to be down.</summary>
-    internal NodeProgress Progress(Node node) => Last(node.Id) is { } beat
-        ? new NodeProgress(node, beat.AppliedRevision, time.GetElapsedTime(beat.At), beat.Direct)
-        : new NodeProgress(node, 0, node.State == NodeState.Ready ? Silence(node.Id) : TimeSpan.MaxValue, Direct: false);
+    internal NodeProgress Progress(Node node)
+    {
+        // Before the heartbeat is read, so that one arriving in between is not missed.
+        var next = _nextBeats.GetOrAdd(node.Id, _ => new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        return Last(node.Id) is { } beat
+            ? new NodeProgress(node, beat.AppliedRevision, time.GetElapsedTime(beat.At), beat.Direct, next)
+            : new NodeProgress(node, 0, node.State == NodeState.Ready ? Silence(node.Id) : TimeSpan.MaxValue, Direct: false, next);
+    }
 
     public TimeSpan? SinceHeard(string nodeId) => Last(nodeId) is { } beat ? time.GetElapsedTime(beat.At) : null;
 
     /// <summary>How long a node has been silent while this manager listened.</summary>
     public TimeSpan Silence(string nodeId) => time.GetElapsedTime(Math.Max(Last(nodeId)?.At ?? 0, Volatile.Read(ref _listeningSince)));
 
-    public void Forget(string nodeId) => _beats.TryRemove(nodeId, out _);
+    public void Forget(string nodeId)
+    {
+        _beats.TryRemove(nodeId, out _);
+        WakeWaiters(nodeId);
+    }
 
     /// <summary>What comes from now on counts: this manager could not know before, for want of a majority.</summary>
     public void ListenAnew() => _listeningSince = _lastLook = time.GetTimestamp();
@@ -139,5 +154,11 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     {
         foreach (var (_, wave) in _waves)
             wave.Heard(silence);
+    }
+
+    private void WakeWaiters(string nodeId)
+    {
+        if (_nextBeats.TryRemove(nodeId, out var next))
+            next.SetResult();
     }
 }

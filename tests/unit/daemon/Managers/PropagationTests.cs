@@ -9,9 +9,10 @@ namespace OverlayNet.UnitTests.Daemon.Managers;
 public sealed class PropagationTests
 {
     private const long Revision = 10;
+    private static readonly Task Never = Task.Delay(Timeout.Infinite);
     private readonly ManualTime _time = new();
     private readonly Propagation _propagation;
-    private NodeProgress _other = new(RegistryFixture.Node(2), Revision - 1, TimeSpan.Zero, Direct: true);
+    private NodeProgress _other = new(RegistryFixture.Node(2), Revision - 1, TimeSpan.Zero, Direct: true, Never);
     private int _exchanges;
 
     public PropagationTests() => _propagation = new Propagation(() => Interlocked.Increment(ref _exchanges), _time);
@@ -27,6 +28,23 @@ public sealed class PropagationTests
 
         Assert.Empty((await waiting).Behind);
         Assert.Equal(0, _exchanges);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_heartbeat_ends_the_wait_without_a_timer(bool isDirect)
+    {
+        var (liveness, node) = (new NodeLiveness(_time, TimeSpan.FromSeconds(30)), _other.Node with { State = NodeState.Ready });
+        var waiting = _propagation.WaitAsync(Revision, () => [liveness.Progress(node)], default);
+        Assert.False(waiting.IsCompleted);
+
+        if (isDirect)
+            liveness.Heard(new() { NodeId = node.Id, AppliedRevision = Revision });
+        else
+            liveness.HeardElsewhere(new() { NodeId = node.Id, AppliedRevision = Revision });
+
+        Assert.Empty((await waiting.WaitAsync(TimeSpan.FromMinutes(1))).Behind);
     }
 
     [Fact]
@@ -65,5 +83,5 @@ public sealed class PropagationTests
     }
 
     private Task<PropagationReport> WaitAsync(long revision) => _propagation.WaitAsync(revision,
-        () => [new NodeProgress(RegistryFixture.Node(1), long.MaxValue, TimeSpan.Zero, Direct: true), _other], CancellationToken.None);
+        () => [new NodeProgress(RegistryFixture.Node(1), long.MaxValue, TimeSpan.Zero, Direct: true, Never), _other], default);
 }
