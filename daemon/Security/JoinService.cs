@@ -91,7 +91,7 @@ public sealed partial class JoinService(
             Role = role,
             Certificate = certificate,
             Ca = await secrets.TrustPemAsync(cancel),
-            Managers = [.. current.Nodes.Values.Where(n => n.Role == NodeRole.Manager).Select(n => HostPort.Format(n.Address, n.ApiPort))],
+            Managers = [.. current.Managers.Select(n => HostPort.Format(n.Address, n.ApiPort))],
         };
     }
 
