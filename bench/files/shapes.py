@@ -60,6 +60,8 @@ def cluster_files(count: int) -> dict[str, str]:
         "external backends": head + each(count, "  s$n: {network: big, ports: ['80'], backends: ['10.2.$ip:80']}\n"),
         "floating VIPs of other nodes": head + "  s: {network: big}\nvips:\n" + each(
             count, "  v$n: {addresses: [10.3.$ip/16], interface: vlan$n, vrid: 1, node-labels: [edge=yes], service: s, ports: [80-89]}\n"),
+        "floating VIPs of the manager": "name: big\nvips:\n" + each(
+            count, "  v$n: {addresses: [10.3.$ip/16], interface: vlan$n, vrid: 1, mode: vrrp}\n"),
         "services behind one floating VIP": head + each(count, "  s$n: {network: big, ports: ['$port']}\n")
         + "vips:\n  v: {addresses: [10.3.0.1/16], interface: eth0, vrid: 1, node-labels: [edge=yes], ports: ["
         + each(count, "$port@s$n, ") + "]}\n",

@@ -22,8 +22,7 @@ public sealed record VipOwnership
             Holders = holders.ConvertAll(node => node.Name),
             Unconverted =
             [
-                .. nodes.Where(node => vip.Mode == FloatingVipMode.Fenced
-                        && node.VipReports?.Any(report => report.VipId == vip.Id && report.Plain) == true)
+                .. nodes.Where(node => vip.Mode == FloatingVipMode.Fenced && VipMemberReport.LastOf(node, vip) is { Plain: true })
                     .Select(node => node.Name).Order(StringComparer.Ordinal).Select(name => new VipUnconvertedNode(name)),
             ],
             TakeoverFailures =

@@ -22,11 +22,13 @@ namespace OverlayNet.Daemon.FloatingVips;
 internal sealed partial class FloatingVipRunner : IDisposable
 {
     private const string Name = "floating vips";
-    private const int MaxSources = 16;
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200), RetryAfter = TimeSpan.FromSeconds(2);
 
     // Notifications make the repair of gates prompt; without any it happens this often.
     private static readonly TimeSpan RepairEvery = TimeSpan.FromSeconds(5);
+
+    // A pass looks at every set, so the more sets there are, the more changes of a series share one pass.
+    private static readonly TimeSpan PausePerSet = TimeSpan.FromMilliseconds(0.2);
     private readonly string _nodeId;
     private readonly SnapshotFollower _follower;
     private readonly RegistryLeaseStore _store;
@@ -36,7 +38,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly ConcurrentDictionary<string, FloatingVipInstance> _instances = new();
-    private readonly ConcurrentDictionary<string, (string Fingerprint, string Reason, long At)> _refused = new();
+    private readonly ConcurrentDictionary<string, (FloatingVipPlan Plan, string Reason, long At, string? Missing)> _refused = new();
     private readonly ConcurrentDictionary<string, VipStateReporter> _states = new();
     private readonly Signal _wake = new();
     private readonly CancellationTokenSource _stop = new();
@@ -90,7 +92,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     public FloatingVipInstance? Instance(string set) => _instances.GetValueOrDefault(set);
 
     /// <summary>Why a set does not run although this node takes part in it; null: it does.</summary>
-    public string? Refusal(string set) => _journal.RemovedNode == _nodeId ? "this node was removed from the cluster, or must join again"
+    public string? Refusal(string set) => IsRemoved ? "this node was removed from the cluster, or must join again"
         : _refused.TryGetValue(set, out var refused) ? refused.Reason : null;
 
     /// <summary>The highest epoch of a set this node has seen.</summary>
@@ -109,6 +111,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
 
     /// <summary>The addresses that this node's advertisements come from; null: not known yet.</summary>
     public IReadOnlyList<VrrpSource>? Sources { get; private set; }
+
+    private bool IsRemoved => _journal.RemovedNode == _nodeId;
 
     public void Start()
     {
@@ -194,6 +198,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         {
             var changed = _follower.Changed;
             _wake.Set();
+            await Task.Delay(PausePerSet * _plans.Count, _time, stop);
             await changed.WaitAsync(stop);
         }
     }
@@ -239,7 +244,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             RepairGates(host, snapshot);
         var isNew = !ReferenceEquals(snapshot, _planned);
         if (isNew)
-            _plans = _journal.RemovedNode == _nodeId ? [] : FloatingVipPlanner.Plan(snapshot, _nodeId);
+            (_plans, _planned) = (IsRemoved ? [] : FloatingVipPlanner.Plan(snapshot, _nodeId, _planned, _plans), null);
         Supervisor.Guard(Name, "", () => ApplyFilter(host));
         if (isNew)
         {
@@ -249,7 +254,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         }
         foreach (var plan in _plans)
             Supervisor.Guard(Name, plan.Set, () => Keep(plan, snapshot, host, socket));
-        ReportSources(_plans, [.. _plans.SelectMany(plan => SourcesOf(plan, host))], snapshot);
+        ReportSources(_plans, [.. _plans.SelectMany(plan => AdvertisementSources.Own(plan, Instance(plan.Set), host))], snapshot);
     }
 
     private void ApplyFilter(HostView host) => _filter.Apply(_footprint.Filtered(_plans, _filter.Addresses, host));
@@ -267,21 +272,12 @@ internal sealed partial class FloatingVipRunner : IDisposable
     // A node that was removed while it was off still finds itself in its cached snapshot, and never gets a newer one.
     private void FollowMembership()
     {
-        if (IsNodeRemoved() is not { } removed || removed == (_journal.RemovedNode == _nodeId))
+        if (IsNodeRemoved() is not { } removed || removed == IsRemoved)
             return;
         lock (_journal)
             _journal.SetRemovedNode(removed ? _nodeId : null);
         _planned = null;
     }
-
-    // Without an instance, keepalived may advertise from any address of the interface, and unicast peers must accept that.
-    private IEnumerable<VrrpSource> SourcesOf(FloatingVipPlan plan, HostView host) => Instance(plan.Set) is { } instance
-        ? plan.Members.Zip(instance.Routers(), (member, router) => new VrrpSource(member.Interface, router.LocalAddress))
-            .Where(source => !source.Address.Equals(IPAddress.Any))
-        : plan.Members.SelectMany(member => host.Addresses
-            .Where(own => own.Interface == host.Link(member.Interface)?.Index && own.Address.AddressFamily == member.Config.Family
-                && own.Protocol != VrrpInterface.VirtualProtocol && !plan.Gate.Addresses.Contains(own.Address))
-            .Take(MaxSources).Select(own => new VrrpSource(member.Interface, own.Address)));
 
     private void ReportSources(IReadOnlyList<FloatingVipPlan> plans, IReadOnlyList<VrrpSource> current, Snapshot snapshot)
     {
@@ -366,7 +362,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             var isShared = !plan.Fenced && (instance.SeesForeignAddress(host) || VipFootprint.ForeignMacvlan(plan, host) is not null);
             if (!isShared && instance.Failure is null && instance.Observe(host))
             {
-                instance.CheckRivals(Legitimate(plan, snapshot));
+                instance.CheckRivals(AdvertisementSources.OfHolder(plan, snapshot));
                 _footprint.ForgetAddresses(instance.Newest, host);
                 if (instance.ConvertsTo(plan) && instance.IsReadyToConvert())
                     Start(plan, snapshot, host, socket, instance);
@@ -379,10 +375,17 @@ internal sealed partial class FloatingVipRunner : IDisposable
             if (isShared)
                 _footprint.Disown(plan.Set);
         }
-        if (!_refused.TryGetValue(plan.Set, out var before)
-            || before.Fingerprint != plan.Fingerprint || _time.GetElapsedTime(before.At) >= RetryAfter)
+        if (IsWorthStarting(plan, host))
             Start(plan, snapshot, host, socket, plain: null);
     }
+
+    private bool IsWorthStarting(FloatingVipPlan plan, HostView host) =>
+        !_refused.TryGetValue(plan.Set, out var before) || before.Plan.Fingerprint != plan.Fingerprint
+        || (_time.GetElapsedTime(before.At) >= RetryAfter
+            && (before.Missing is null || before.Missing != MissingInterface(plan, host) || before.Plan.Settings != plan.Settings));
+
+    private static string? MissingInterface(FloatingVipPlan plan, HostView host) =>
+        plan.Gate.Interfaces.FirstOrDefault(name => host.Link(name) is null);
 
     /// <param name="plain">The instance that it replaces at a conversion.</param>
     private void Start(FloatingVipPlan plan, Snapshot snapshot, HostView host, NetlinkSocket socket, FloatingVipInstance? plain)
@@ -432,7 +435,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
                 _states.TryRemove(plan.Set, out _);
             else
                 _services.States(plan.Set).Refused(plan.Vips, plan.Priority);
-            _refused[plan.Set] = (plan.Fingerprint, e.Reason(), _time.GetTimestamp());
+            _refused[plan.Set] = (plan, e.Reason(), _time.GetTimestamp(), e is KernelException ? MissingInterface(plan, host) : null);
         }
     }
 
@@ -451,12 +454,6 @@ internal sealed partial class FloatingVipRunner : IDisposable
             return false;
         }
     }
-
-    // Who may advertise in fenced mode: the holder, from its address at the takeover or from its current one.
-    private static List<IPAddress> Legitimate(FloatingVipPlan plan, Snapshot snapshot) =>
-        snapshot.VipHolders.GetValueOrDefault(plan.Set) is { NodeId: { } node } holder
-            ? [.. holder.Sources, .. snapshot.Nodes.GetValueOrDefault(node)?.VrrpSources?.Select(source => source.Address) ?? []]
-            : [];
 
     private void Record(FloatingVipInstance instance, string action, string message)
     {

@@ -66,13 +66,32 @@ public static class FloatingVipPlanner
     // RFC 9568 section 7.3: 00-00-5E-00-01-VRID, and 02 for IPv6.
     private const ulong VirtualMac4 = 0x00005e000100, VirtualMac6 = 0x00005e000200;
 
-    public static IReadOnlyList<FloatingVipPlan> Plan(Snapshot snapshot, string nodeId) =>
-        !snapshot.Nodes.TryGetValue(nodeId, out var node) ? [] :
+    /// <param name="earlier">Another snapshot. Its plans are reused for the sets whose inputs have not changed.</param>
+    public static IReadOnlyList<FloatingVipPlan> Plan(Snapshot snapshot, string nodeId, Snapshot? earlier = null,
+        IReadOnlyList<FloatingVipPlan>? earlierPlans = null)
+    {
+        if (!snapshot.Nodes.TryGetValue(nodeId, out var node))
+            return [];
+        if (earlier is null || earlierPlans is null or [] || !HaveSameNodes(snapshot, earlier))
+            return [.. PlanSets(snapshot, node, snapshot.Vips.Values)];
+        if (snapshot.Vips == earlier.Vips)
+            return [.. earlierPlans.Select(Refreshed)];
+        var changed = ChangedSets(snapshot, earlier).Concat(ChangedSets(earlier, snapshot)).ToHashSet();
+        return
         [
-            .. snapshot.Vips.Values.Where(vip => vip.PriorityOf(node) > 0)
-                .Select(vip => vip.LeaseSet).Distinct().Order(StringComparer.Ordinal)
-                .Select(set => PlanSet(snapshot, node, set)),
+            .. earlierPlans.Where(plan => !changed.Contains(plan.Set)).Select(Refreshed)
+                .Concat(PlanSets(snapshot, node, changed.SelectMany(snapshot.VipsOfSet))).OrderBy(plan => plan.Set, StringComparer.Ordinal),
         ];
+
+        static IEnumerable<string> ChangedSets(Snapshot one, Snapshot other) =>
+            one.Vips.Values.Where(vip => !ReferenceEquals(vip, other.Vips.GetValueOrDefault(vip.Id))).Select(vip => vip.LeaseSet);
+
+        // Only forwarded ports make a plan depend on services and networks.
+        FloatingVipPlan Refreshed(FloatingVipPlan plan) =>
+            snapshot.VipHolders.GetValueOrDefault(plan.Set) != earlier.VipHolders.GetValueOrDefault(plan.Set)
+                ? PlanSet(snapshot, node, plan.Set)
+                : plan.Vips.Any(vip => vip.Ports.Count > 0) ? plan with { Unfit = Unfit(snapshot, node, plan.Vips) } : plan;
+    }
 
     /// <summary>
     /// The addresses that a node reports as the sources of its advertisements. An interface without an address keeps its last one, so that
@@ -107,6 +126,19 @@ public static class FloatingVipPlanner
         var hash = Convert.ToHexStringLower(
             System.Security.Cryptography.SHA256.HashData(System.Text.Encoding.UTF8.GetBytes(set)).AsSpan(0, 6));
         return $"{name[..(MaxGateName - 13)]}-{hash}";
+    }
+
+    private static IEnumerable<FloatingVipPlan> PlanSets(Snapshot snapshot, Node node, IEnumerable<FloatingVip> vips) =>
+        vips.Where(vip => vip.PriorityOf(node) > 0).Select(vip => vip.LeaseSet).Distinct().Order(StringComparer.Ordinal)
+            .Select(set => PlanSet(snapshot, node, set));
+
+    // A node's reports change with every floating VIP that starts or moves, and no plan depends on them.
+    private static bool HaveSameNodes(Snapshot one, Snapshot other)
+    {
+        return one.Nodes == other.Nodes || (one.Nodes.Count == other.Nodes.Count && one.Nodes.Values.All(node =>
+            other.Nodes.TryGetValue(node.Id, out var before) && (ReferenceEquals(node, before) || TextOf(node) == TextOf(before))));
+
+        static string TextOf(Node node) => JsonSerializer.Serialize(node with { VipReports = null }, OverlayNetJson.Default.Node);
     }
 
     private static FloatingVipPlan PlanSet(Snapshot snapshot, Node node, string set)

@@ -16,12 +16,16 @@ public sealed partial class Heartbeat(
 {
     private const string Name = "heartbeat";
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(3);
+
+    // Each heartbeat repeats all floating VIP reports. Without a pause, a series of changes would send and store them once for each change.
+    private static readonly TimeSpan PausePerReport = TimeSpan.FromMilliseconds(0.25);
     private readonly Signal _wake = new();
     private Thread? _thread;
     private volatile bool _stopping;
     private volatile string? _trouble;
     private readonly TaskCompletionSource _firstAnswer = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _acknowledged;
+    private int _reports;
 
     /// <summary>How late the thread woke up last, in milliseconds.</summary>
     public double LatenessMs { get; private set; }
@@ -76,7 +80,10 @@ public sealed partial class Heartbeat(
             // The next beat is due all the same: managers take a node that is silent for dead.
             Supervisor.Guard(Name, "", Beat);
             var before = Stopwatch.GetTimestamp();
-            var early = _wake.Wait(interval);
+            var pause = PausePerReport * _reports < interval ? PausePerReport * _reports : interval;
+            if (pause.TotalMilliseconds >= 1)
+                Thread.Sleep(pause);
+            var early = _wake.Wait(interval - pause);
             LatenessMs = early ? 0 : Math.Max(0, (Stopwatch.GetElapsedTime(before) - interval).TotalMilliseconds);
             if (!early)
                 DaemonInstruments.HeartbeatLateness.Record(LatenessMs / 1000);
@@ -91,6 +98,7 @@ public sealed partial class Heartbeat(
             using var timeout = new CancellationTokenSource(CallTimeout);
             var sent = time.GetTimestamp();
             var request = compose() with { LatenessMs = LatenessMs, UnixMs = time.GetUtcNow().ToUnixTimeMilliseconds() };
+            _reports = request.VipReports?.Count ?? 0;
             var answer = client.HeartbeatAsync(request, timeout.Token).GetAwaiter().GetResult();
             if (answer.Stale != true)
                 Volatile.Write(ref _acknowledged, sent);

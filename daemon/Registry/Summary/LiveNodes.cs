@@ -15,6 +15,12 @@ internal sealed class LiveNodes(IReadOnlyDictionary<string, NodeObservations?> b
 
     public bool HasBrokenPaths { get; } = byId.Values.Any(observed => observed?.BrokenPaths is not null);
 
+    public IReadOnlySet<(string NodeId, string VipId)> HeldVips => field ??= Index(observed => observed?.HeldVips);
+
+    public IReadOnlySet<(string NodeId, string VipId)> HeardVips => field ??= Index(observed => observed?.HeardVips);
+
+    public IReadOnlySet<(string NodeId, string VipId)> SilentVips => field ??= Index(observed => observed?.SilentVips);
+
     public bool Has(Node node) => _byId.ContainsKey(node.Id);
 
     public NodeObservations? ObservedBy(Node node) => _byId.GetValueOrDefault(node.Id);
@@ -28,4 +34,7 @@ internal sealed class LiveNodes(IReadOnlyDictionary<string, NodeObservations?> b
 
     public bool IsSameAs(LiveNodes other) => _byId.Count == other._byId.Count
         && _byId.All(node => other._byId.TryGetValue(node.Key, out var observed) && observed == node.Value);
+
+    private HashSet<(string, string)> Index(Func<NodeObservations?, IReadOnlyList<string>?> idsOf) =>
+        [.. _byId.SelectMany(node => idsOf(node.Value) ?? [], (node, id) => (node.Key, id))];
 }

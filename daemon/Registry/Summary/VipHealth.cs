@@ -15,8 +15,8 @@ internal static class VipHealth
             return Unchanged(before);
         var lease = snapshot.VipHolders.GetValueOrDefault(vip.LeaseSet);
         var lessee = vip.Mode == FloatingVipMode.Fenced ? members.FirstOrDefault(node => node.Id == lease?.NodeId) : null;
-        var holders = members.Where(node => live.ObservedBy(node) is { } observed
-            ? observed.HeldVips?.Contains(vip.Id) == true
+        var holders = members.Where(node => live.ObservedBy(node) is not null
+            ? live.HeldVips.Contains((node.Id, vip.Id))
             : live.Has(node) && node.Id == lessee?.Id).ToList();
         // Heartbeats from before and after a move may both claim a fenced floating VIP, which never has two holders.
         if (holders.Count > 1 && vip.Mode == FloatingVipMode.Vrrp)
@@ -24,7 +24,7 @@ internal static class VipHealth
         if (holders.Count > 0)
             return WithoutService(snapshot, vip, holders[0].Name) ?? CutOff(snapshot, vip, holders[0], live)
                 ?? OfHeld(vip, holders[0], members, VipOwnership.Of(vip, members, lease), live);
-        if (members.Any(node => live.ObservedBy(node)?.HeardVips?.Contains(vip.Id) == true))
+        if (members.Any(node => live.HeardVips.Contains((node.Id, vip.Id))))
             return WithoutService(snapshot, vip, "another VRRP router") ?? Ok("held by a VRRP router that does not report to the managers");
         if (vip.Mode == FloatingVipMode.Vrrp && members.Any(node => live.Has(node) && live.ObservedBy(node) is null))
             return Unknown("nodes or managers of an earlier release do not report the VRRP master");
@@ -78,7 +78,7 @@ internal static class VipHealth
             return Degraded(unconverted.ToString(), "vip.unconverted");
         var standbys = members.Where(node => node.Id != holder.Id && node.Availability != NodeAvailability.Drain).ToList();
         if (standbys.FindAll(node => IsEligible(vip, node, live)) is [_, ..] listening
-            && listening.TrueForAll(node => live.ObservedBy(node)?.SilentVips?.Contains(vip.Id) == true))
+            && listening.TrueForAll(node => live.SilentVips.Contains((node.Id, vip.Id))))
             return Degraded($"held by {holder.Name}, but its other nodes no longer hear it on its network", "vip.silent");
         return standbys.Count == 0 || standbys.Exists(node => IsEligible(vip, node, live)) ? Ok($"held by {holder.Name}")
             : Degraded($"held by {holder.Name}, but {List(standbys.Select(node => node.Name))} cannot take over", "vip.no-standby");

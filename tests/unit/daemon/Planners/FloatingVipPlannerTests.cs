@@ -128,4 +128,54 @@ public sealed class FloatingVipPlannerTests
         Assert.Equal(before.Fingerprint, changed.Fingerprint);
         Assert.NotEqual(before.Settings, changed.Settings);
     }
+
+    [Fact]
+    public void Another_floating_VIP_or_a_nodes_report_does_not_replan_a_set()
+    {
+        var before = With(Vip);
+        var plans = FloatingVipPlanner.Plan(before, TestRegistry.NodeA);
+        var after = before.Edited(before.Revision + 1, next =>
+        {
+            next.Put(Kinds.Vip, Vip with { Id = "ba9876543210", Name = "back", Addresses = ["192.0.2.101/24"], Vrid = 52 });
+            next.Put(Kinds.Node, before.Nodes[TestRegistry.NodeA] with { VipReports = [new() { VipId = Vip.Id, Master = true }] });
+        });
+
+        var replanned = FloatingVipPlanner.Plan(after, TestRegistry.NodeA, before, plans);
+
+        Assert.Equal(["front", "back"], replanned.Select(plan => plan.First.Name));
+        Assert.Same(plans[0], replanned[0]);
+    }
+
+    [Theory]
+    [InlineData("priority")]
+    [InlineData("group")]
+    [InlineData("drain")]
+    [InlineData("new node")]
+    [InlineData("lease")]
+    [InlineData("service")]
+    public void A_reused_plan_follows_every_input(string change)
+    {
+        var vip = Vip with { SyncGroup = "all", ServiceId = "later", Ports = [new() { Port = 80, Target = 80 }] };
+        var before = With(vip);
+        var after = before.Edited(before.Revision + 1, change switch
+        {
+            "priority" => next => next.Put(Kinds.Vip, vip with { Priority = 200 }),
+            "group" => next => next.Put(Kinds.Vip, vip with { Id = "ba9876543210", Name = "back", Vrid = 52 }),
+            "drain" => next => next.Put(Kinds.Node, before.Nodes[TestRegistry.NodeA] with { Availability = NodeAvailability.Drain }),
+            "new node" => next => next.Put(Kinds.Node, TestRegistry.Node("dddddddddddd", "d", "192.0.2.44")),
+            "lease" => next => next.Put(Kinds.VipHolder, new VipHolder { Set = vip.LeaseSet, NodeId = TestRegistry.NodeA }),
+            _ => next => next.Put(Kinds.Service, TestRegistry.Service() with { Id = "later", Name = "later" }),
+        });
+
+        foreach (var (earlier, snapshot) in new[] { (before, after), (after, before) })
+        {
+            var plans = FloatingVipPlanner.Plan(earlier, TestRegistry.NodeA);
+            var reused = Outline(FloatingVipPlanner.Plan(snapshot, TestRegistry.NodeA, earlier, plans));
+            Assert.NotEqual(Outline(plans), reused);
+            Assert.Equal(Outline(FloatingVipPlanner.Plan(snapshot, TestRegistry.NodeA)), reused);
+        }
+
+        static object Outline(IReadOnlyList<FloatingVipPlan> plans) =>
+            Assert.Single(plans.Select(plan => (plan.Settings, plan.Unfit, plan.HasLease, plan.IsOutranked, plan.Peers.Count)));
+    }
 }
