@@ -5,7 +5,7 @@ namespace OverlayNet.ClusterTests.Harness;
 /// <summary>Waiting for conditions instead of for time.</summary>
 public static class Wait
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(20), MaxPause = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     /// <summary>Polls until the condition holds.</summary>
@@ -16,12 +16,15 @@ public static class Wait
         var watch = Stopwatch.StartNew();
         while (true)
         {
+            var asked = watch.Elapsed;
             if (condition())
                 return watch.Elapsed;
             if (watch.Elapsed > (patience ?? Patience))
                 throw new TimeoutException(
                     $"not within {(patience ?? Patience).TotalSeconds:0.#} s: {what}{(seen is null ? "" : $"\n{seen()}")}");
-            Thread.Sleep(Pause);
+            // A condition that starts programs would keep a processor busy for the whole of a long wait.
+            var pause = Math.Min(4 * (watch.Elapsed - asked).Ticks, watch.Elapsed.Ticks / 8);
+            Thread.Sleep(TimeSpan.FromTicks(Math.Clamp(pause, MinPause.Ticks, MaxPause.Ticks)));
         }
     }
 }
