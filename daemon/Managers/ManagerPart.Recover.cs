@@ -140,9 +140,17 @@ internal sealed partial class ManagerPart
                     $"but this node belongs to cluster {_identity.Current.Membership.ClusterId}",
                 "restore the backup on a manager of that cluster, or on a host that is not in a cluster");
         if (!request.Force && !request.DryRun && IsWorking)
+        {
+            // A manager that has just been cut off has a recent confirmation, although 'status' already reports its problem.
+            if (StoreProblem is not null)
+            {
+                NewerManager.RefuseRestore(ProbedNode.ViewsOf(await _directory.AskManagersAsync(cancel)), Snapshot.Position,
+                    hasMajority: false);
+            }
             throw Refuse.Conflict("registry-works", "registry", null,
                 "the cluster database is healthy, and a restore would discard all changes made since the backup",
                 "add --dry-run to list the changes, or --force to restore anyway");
+        }
         var (stored, unreadable) = await TryExportAsync(cancel);
         var present = stored?.Try() ?? Snapshot;
         // The agent may have followed another manager while this one's etcd was cut off.
