@@ -211,9 +211,9 @@ public sealed class QuorumRollbackTests
 
         UntilStatus(first, "manager node3 had changes");
         Converge(intact, world.Nodes);
-        intact.Cli(Status(first).Split("revocations included, use 'overlaynet ")[1].Split('\'')[0].Split(' '));
+        var restore = intact.Cli(Status(first).Split("revocations included, use 'overlaynet ")[1].Split('\'')[0].Split(' '));
         Converge(intact, world.Nodes);
-        first.Cli("network", "inspect", "later");
+        Assert.True(first.TryCli("network", "inspect", "later").Code == 0, $"the network is lost:\n{restore.Output}\n{intact.Log}");
     }
 
     [Fact]
