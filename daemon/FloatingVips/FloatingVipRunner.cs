@@ -28,7 +28,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private static readonly TimeSpan RepairEvery = TimeSpan.FromSeconds(5);
 
     // A pass looks at every set, so the more sets there are, the more changes of a series share one pass.
-    private static readonly TimeSpan PausePerSet = TimeSpan.FromMilliseconds(0.2);
+    private static readonly TimeSpan PausePerSet = TimeSpan.FromMilliseconds(0.25);
     private readonly string _nodeId;
     private readonly SnapshotFollower _follower;
     private readonly RegistryLeaseStore _store;
@@ -114,6 +114,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
 
     private bool IsRemoved => _journal.RemovedNode == _nodeId;
 
+    private TimeSpan Pause => PausePerSet * _plans.Count;
+
     public void Start()
     {
         _heldAtStart = _footprint.RemoveStale();
@@ -198,7 +200,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         {
             var changed = _follower.Changed;
             _wake.Set();
-            await Task.Delay(PausePerSet * _plans.Count, _time, stop);
+            await Task.Delay(Pause, _time, stop);
             await changed.WaitAsync(stop);
         }
     }
@@ -211,7 +213,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             // What is tracked must be looked at again whatever went wrong with one look.
             Supervisor.Guard(Name, "", () => Pass(socket));
             // A node of a cluster without floating VIPs is woken by what changes that.
-            _wake.Wait(Idle(_follower.Current) ? Timeout.InfiniteTimeSpan : Look);
+            _wake.Wait(Idle(_follower.Current) ? Timeout.InfiniteTimeSpan : Pause > Look ? Pause : Look);
         }
     }
 

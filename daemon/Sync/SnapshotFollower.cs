@@ -343,7 +343,7 @@ public sealed partial class SnapshotFollower(
                     isFailing = true;
                 }
                 var objects = snapshot.Endpoints.Count + snapshot.Services.Count + snapshot.Networks.Count + snapshot.Vips.Count
-                    + snapshot.Nodes.Count;
+                    + snapshot.Nodes.Count + snapshot.Health.Count;
                 await Task.Delay(SaveDelay + (SaveDelayPerObject * objects), time, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 continue;

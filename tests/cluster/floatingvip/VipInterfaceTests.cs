@@ -50,6 +50,22 @@ public sealed class VipInterfaceTests
         }
     }
 
+    [Theory]
+    [InlineData("vrrp")]
+    [InlineData("fenced")]
+    public void A_floating_VIP_starts_when_its_interface_appears(string mode)
+    {
+        using var bed = new VipBed();
+        bed.Manager.Cli("vip", "create", "--mode", mode, "--address", $"{Far4}/24", "--vrid", "51", "--interface", "lan1", "front");
+        AwaitState(bed.First, "refused");
+
+        Ip(bed.First, "link", "add", "lan1", "up", "type", "veth", "peer", "name", "lan2");
+        Ip(bed.First, "link", "set", "lan2", "up");
+        Ip(bed.First, "addr", "add", "203.0.113.2/24", "dev", "lan1");
+
+        bed.AwaitOwner(bed.First, Far4);
+    }
+
     [Fact]
     public void A_macvlan_follows_a_change_of_the_nodes_interface()
     {
