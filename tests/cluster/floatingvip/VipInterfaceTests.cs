@@ -56,7 +56,8 @@ public sealed class VipInterfaceTests
     public void A_floating_VIP_starts_when_its_interface_appears(string mode)
     {
         using var bed = new VipBed();
-        bed.Manager.Cli("vip", "create", "--mode", mode, "--address", $"{Far4}/24", "--vrid", "51", "--interface", "lan1", "front");
+        bed.Manager.Cli("vip", "create", "--mode", mode, "--address", $"{Far4}/24", "--vrid", "51", "--interface", "lan1",
+            "--priority", "node2=150", "front");
         AwaitState(bed.First, "refused");
 
         Ip(bed.First, "link", "add", "lan1", "up", "type", "veth", "peer", "name", "lan2");
