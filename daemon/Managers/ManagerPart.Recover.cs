@@ -72,8 +72,7 @@ internal sealed partial class ManagerPart
             _events.Append("registry", "recover", _identity.Current.Membership.NodeName, text);
         }
         var snapshot = Snapshot;
-        var others = snapshot.Nodes.Values.Where(n => n.Role == NodeRole.Manager && n.Id != NodeId).OrderBy(n => n.Name,
-            StringComparer.Ordinal).ToList();
+        var others = snapshot.Managers.Where(n => n.Id != NodeId).ToList();
         foreach (var unknown in request.Destroyed.Where(name => others.All(n => n.Name != name)))
             throw Refuse.Invalid("unknown-manager", "destroyed", unknown, "there is no other manager with this name",
                 $"choose from the other managers: {string.Join(", ", others.Select(n => n.Name))}");
@@ -278,6 +277,8 @@ internal sealed partial class ManagerPart
         // The new registry may be at the revision that the old one had, so a change of that tells nothing.
         while (Registry!.Current.Incarnation < identity.Incarnation)
             await Task.Delay(LookForRegistry, _time, cancel);
+        // The other managers may still have a majority. Once they have this report, they accept no more changes in the old store.
+        await Peers.ExchangeWithOthersAsync(NodeId, cancel);
         step("no addresses are allocated until every remaining node has reported its endpoints, " +
             "and floating VIP leases are granted only after the old leases have expired");
         step("managers that are still running rejoin automatically; remove destroyed nodes with 'overlaynet node rm --force NAME', " +

@@ -85,6 +85,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     public string? StoreProblem => Store.Trouble.Length > 0 ? Store.Trouble
         : Registry is null ? "the manager is still opening the cluster database"
         : Store.Etcd?.Client.DeniesWrites == true ? "etcd denies this manager's writes; its user needs readwrite permission on /overlaynet/"
+        : IsSuperseded() ? "another manager has newer cluster state"
         : Store.IsExternal ? IsWorking ? null : $"the external etcd does not answer: {Store.Etcd?.Client.Trouble}"
         : Store.Record is null ? null
         : Store.Process.Running is null ? $"etcd exited: {Store.Process.Log.ExitReason()}"
@@ -282,6 +283,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             NodeTimeout = _options.UnmanagedAfter,
             IsStoreShared = Store.IsExternal,
             IsRolledBack = Rollback.IsPending,
+            IsSuperseded = IsSuperseded,
             IsRunningManager = id => id == NodeId || Peers.Reports.Any(report => report.NodeId == id),
         }, _stop.Token);
         await TryAsync(() => BeginTimelineAsync(Registry));
@@ -409,6 +411,10 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             // Without a majority, or another manager was faster: looked at again in a second.
         }
     }
+
+    /// <summary>While the member is rebuilt, the record already has the other store's token, but the old store is still in use.</summary>
+    private bool IsSuperseded() => !Store.IsExternal
+        && (Store.Record is { Incarnation: 0 } ? MajorityGeneration() : NewestElsewhere()) > Store.Switch?.Identity.Incarnation;
 
     /// <summary>The latest incarnation that a manager serves from another store than this manager's.</summary>
     private long NewestElsewhere() => Serving().Where(other => other.Token is null || other.Token != Store.Record?.Token)

@@ -43,9 +43,7 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
         using var timer = new PeriodicTimer(Period, time);
         while (!cancel.IsCancellationRequested)
         {
-            var report = new Lazy<byte[]>(() => JsonSerializer.SerializeToUtf8Bytes(own(), ManagersJson.Default.ManagerReport));
-            await Task.WhenAll(registry().Managers.Where(node => node.Id != nodeId)
-                .Select(node => ExchangeAsync(node, report.Value, cancel)));
+            await ExchangeWithOthersAsync(nodeId, cancel);
             try
             {
                 await timer.WaitForNextTickAsync(cancel);
@@ -55,6 +53,13 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
                 return;
             }
         }
+    }
+
+    /// <summary>Exchanges reports with every manager but this one, and waits until each has answered or timed out.</summary>
+    public Task ExchangeWithOthersAsync(string nodeId, CancellationToken cancel)
+    {
+        var report = new Lazy<byte[]>(() => JsonSerializer.SerializeToUtf8Bytes(own(), ManagersJson.Default.ManagerReport));
+        return Task.WhenAll(registry().Managers.Where(node => node.Id != nodeId).Select(node => ExchangeAsync(node, report.Value, cancel)));
     }
 
     /// <summary>Starts an extra exchange with each manager that answers and has none under way, to learn its newest heartbeats.</summary>

@@ -102,6 +102,10 @@ public sealed class RegistryCore
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
             cancel.ThrowIfCancellationRequested();
+            // The old store may still have a majority, but what it takes now is discarded with it.
+            if (Options.IsSuperseded())
+                throw Refuse.Unavailable("another manager has restored or recovered the cluster state, and this manager is rejoining it",
+                    "retry in a few seconds, or run the command on that manager");
             Draft draft;
             T value;
             long incarnation;

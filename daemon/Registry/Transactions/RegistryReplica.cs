@@ -114,8 +114,8 @@ internal sealed partial class RegistryReplica
         }
     }
 
-    /// <summary>The majority has not been heard of for longer than an election takes: what is shown may be behind.</summary>
-    public bool IsStale => Store.SinceConfirmed > StaleAfter;
+    /// <summary>What is shown may be behind: the store has had no majority for longer than an election takes, or is superseded.</summary>
+    public bool IsStale => Store.SinceConfirmed > StaleAfter || _options.IsSuperseded();
 
     /// <summary>Waits until memory has everything that was acknowledged by any manager before this call.</summary>
     /// <returns>False: it cannot be said, for want of a majority.</returns>
@@ -127,10 +127,20 @@ internal sealed partial class RegistryReplica
         limit.CancelAfter(StaleAfter);
         try
         {
-            var incarnation = Current.Incarnation;
-            if (await Store.ConfirmAsync(limit.Token) is { } revision)
-                await ReachAsync(incarnation, revision, limit.Token);
-            return true;
+            while (true)
+            {
+                var (advanced, replaced, incarnation) = (NextChange, _replaced, Current.Incarnation);
+                if (replaced.IsCancellationRequested)
+                {
+                    // The new store's revisions say nothing about what was read from the old one.
+                    await advanced.WaitAsync(limit.Token);
+                    continue;
+                }
+                if (await Store.ConfirmAsync(limit.Token) is { } revision)
+                    await ReachAsync(incarnation, revision, limit.Token);
+                if (!replaced.IsCancellationRequested)
+                    return true;
+            }
         }
         catch (Exception e) when (e is RegistryStoreException || (e is OperationCanceledException && !cancel.IsCancellationRequested))
         {
@@ -161,7 +171,7 @@ internal sealed partial class RegistryReplica
     /// <param name="stale">Take what a store without its majority still has.</param>
     private async Task<long> ReadStoreAsync(bool stale, CancellationToken cancel)
     {
-        _replaced = (Store as StoreSwitch)?.Replaced ?? CancellationToken.None;
+        var replaced = (Store as StoreSwitch)?.Replaced ?? CancellationToken.None;
         var identity = Store.Identity;
         var all = await Store.RangeAsync("", stale: stale, cancel: cancel);
         // Where nothing has ever been written there is nothing to wait for; and who followed the registry before this one needs the whole.
@@ -180,7 +190,7 @@ internal sealed partial class RegistryReplica
             State.Load(identity, all);
             (LoadedAt, Foreign) = (all.Revision, (lastWrite, since));
             Feed.Start(State.Snapshot, since, recent);
-            Publish();
+            Publish(loadedFrom: replaced);
         }
         var (next, large) = (all.Revision + 1, all.Items.Count > Large);
         all = null;
@@ -291,10 +301,12 @@ internal sealed partial class RegistryReplica
         return next;
     }
 
-    private void Publish(bool tellWatchers = true)
+    /// <param name="loadedFrom">The <see cref="StoreSwitch.Replaced"/> of a store that has just been read.</param>
+    private void Publish(bool tellWatchers = true, CancellationToken? loadedFrom = null)
     {
         Volatile.Write(ref _current, State.Snapshot);
         Volatile.Write(ref _leases, State.Leases);
+        _replaced = loadedFrom ?? _replaced;
         var advanced = Interlocked.Exchange(ref _advanced, NewSignal());
         advanced.TrySetResult();
         if (tellWatchers)

@@ -49,6 +49,22 @@ public sealed class RestoreTests
     }
 
     [Fact]
+    public void After_a_restore_the_other_managers_accept_no_change_that_would_be_lost()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var (first, second, restoring, backup) = (world.Nodes[0], world.Nodes[1], world.Nodes[2], $"{world.Cluster.Directory}/backup");
+        Converge(first, world.Nodes);
+        restoring.Cli("backup", "--output", backup);
+
+        restoring.Cli("restore", "--force", backup);
+        var results = new[] { first, second }.Select(node => (node.Name, node.TryCli("network", "create", node.Name).Code)).ToList();
+
+        Converge(restoring, world.Nodes);
+        ManagersCluster.UntilVoters(restoring, 3);
+        Assert.All(results, result => Assert.Equal(result.Code == 0, first.TryCli("network", "inspect", result.Name).Code == 0));
+    }
+
+    [Fact]
     public void A_dry_run_lists_what_the_restore_does_and_no_revocation_is_undone()
     {
         using var world = OneManager(workers: 1);
