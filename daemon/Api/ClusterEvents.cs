@@ -30,7 +30,7 @@ internal static class ClusterEvents
         var response = call.Context.Response;
         response.ContentType = "application/x-ndjson";
         using var ends = call.UntilAbortedOrStopping();
-        var managers = agent.Follower.Current.Nodes.Values.Where(n => n.Role == NodeRole.Manager && n.Id != agent.Membership.NodeId)
+        var managers = agent.Follower.Current.Managers.Where(n => n.Id != agent.Membership.NodeId)
             .ToList();
         var kept = await Task.WhenAll(managers.Select(manager => KeptOfAsync(daemon.PeerHttp, manager, since, ends.Token)));
         var sent = new HashSet<(string Node, long Sequence)>();

@@ -49,8 +49,7 @@ internal static class VipRisks
     {
         if (vip.Mode == FloatingVipMode.Vrrp || vip.StoreLoss == StoreLoss.Vrrp)
             yield break;
-        var managers = snapshot.Nodes.Values.Where(node => node.Role == NodeRole.Manager).OrderBy(node => node.Name, StringComparer.Ordinal)
-            .ToList();
+        var managers = snapshot.Managers.ToList();
         var working = managers.FindAll(node => node is { State: NodeState.Ready, Store: not ManagerStores.Closed });
         var isExternal = managers.Exists(node => node.Store == ManagerStores.External);
         if (working.Count == 0 || working.Count > (isExternal ? 1 : (managers.Count / 2) + 1))

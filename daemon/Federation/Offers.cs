@@ -15,7 +15,7 @@ internal static class Offers
 
     /// <summary>Before anything is exported or imported.</summary>
     public static PeerSite Site(Snapshot snapshot, string authorities) => new(authorities,
-        [.. snapshot.Nodes.Values.Where(node => node.Role == NodeRole.Manager)
+        [.. snapshot.Managers
             .Select(node => HostPort.Format(node.Tunnel?.Address ?? node.Address, node.ApiPort)).Order(StringComparer.Ordinal)], [], []);
 
     /// <param name="last">The offer before and what it was made from: services whose endpoints are the same are taken from it.</param>

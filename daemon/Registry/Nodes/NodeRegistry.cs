@@ -152,7 +152,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
                 "run 'overlaynet join' on that node first");
         WitnessRules.RefuseWitness(before, "cannot be a worker",
             $"remove it with 'overlaynet leave' on {before.Name}; it can then join again with a worker token");
-        if (role == NodeRole.Worker && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
+        if (role == NodeRole.Worker && draft.Snapshot.Managers.Count() == 1)
             throw Refuse.Conflict("last-manager", "node", before.Name, "this node is the only manager",
                 "promote another node first: overlaynet node promote NODE");
         // Two demotions at once must not both count the other as staying.
@@ -190,7 +190,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
     internal static (Node Node, bool Done) PlanNodeRemoval(Draft draft, string id, string reference, bool force, bool forGood = true)
     {
         var node = draft.Require(Kinds.Node, id, reference);
-        if (node.Role == NodeRole.Manager && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
+        if (node.Role == NodeRole.Manager && draft.Snapshot.Managers.Count() == 1)
             throw Refuse.Conflict("last-manager", "node", node.Name, "this node is the only manager", "make another node a manager first");
         if (node.Role == NodeRole.Manager)
         {
