@@ -43,16 +43,12 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     public ApplyReport Apply(OverlayConfig config) => Run(config, dryRun: false);
 
     /// <inheritdoc/>
-    public ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null)
-    {
-        ApplyReport? report = null;
-        NetworkNamespace.RunOnThread(() => report =
+    public ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null) =>
+        NetworkNamespace.RunOnThread(() =>
             before with { Networks = after.Networks, Tunnel = after.Tunnel, Cluster = after.Cluster, TunnelOnly = after.TunnelOnly }
                 == after
             ? Change(before, after, compare ?? OverlayScope.Nothing)
             : Pass(after, dryRun: false));
-        return report!;
-    }
 
     /// <inheritdoc/>
     public ApplyReport Plan(OverlayConfig config)
@@ -83,13 +79,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         _closer.Dispose();
     }
 
-    private ApplyReport Run(OverlayConfig config, bool dryRun)
-    {
-        ApplyReport? report = null;
-        // One thread that goes through all namespaces, instead of one for each step.
-        NetworkNamespace.RunOnThread(() => report = Pass(config, dryRun));
-        return report!;
-    }
+    private ApplyReport Run(OverlayConfig config, bool dryRun) => NetworkNamespace.RunOnThread(() => Pass(config, dryRun));
 
     private ApplyReport Pass(OverlayConfig config, bool dryRun)
     {

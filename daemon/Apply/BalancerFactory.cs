@@ -12,11 +12,15 @@ namespace OverlayNet.Daemon.Apply;
 /// <summary>The balancers of a node, each of which says itself whether this kernel can carry it.</summary>
 internal static class BalancerFactory
 {
-    public static BalancerSet Make(Membership membership, DaemonOptions options, TimeProvider time, ILoggerFactory loggers) => new(
+    public static BalancerSet Make(Membership membership, DaemonOptions options, TimeProvider time, ILoggerFactory loggers) =>
+        Make(new NftBalancer(), membership, options, time, loggers);
+
+    private static BalancerSet Make(
+        NftBalancer nft, Membership membership, DaemonOptions options, TimeProvider time, ILoggerFactory loggers) => new(
         [
             new EbpfBalancer(ObjectNames.ShortId(membership.NodeId), time),
             new IpvsBalancer(time),
-            new NftBalancer(),
+            nft,
         ],
         loggers.CreateLogger<BalancerSet>(),
         options.Balancer.ToString().ToLowerInvariant(),
@@ -28,5 +32,5 @@ internal static class BalancerFactory
                 TransitRanges = Overlay.Overlay.TransitRanges,
                 MasqueradeTable = Overlay.Overlay.HostTableOf(ObjectNames.ShortId(membership.NodeId)),
             }, time),
-        new FlowReconciler(BalancerNames.Nft, time));
+        new FlowReconciler(BalancerNames.Nft, time, nft.MayHaveHadTable));
 }

@@ -6,6 +6,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Telemetry;
 using OverlayNet.Dns;
+using OverlayNet.Kernel;
 using OverlayNet.Overlay;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers;
@@ -82,7 +83,8 @@ internal sealed partial class DataPlane(
         var spans = traces.BeginApply(snapshot.Revision, facts().NodeId);
         try
         {
-            return ApplyAll(Usable(snapshot), suppressed, comparison);
+            // One thread for all parts, which would each start several of their own to enter namespaces.
+            return NetworkNamespace.RunOnThread(() => ApplyAll(Usable(snapshot), suppressed, comparison));
         }
         finally
         {

@@ -67,7 +67,7 @@ public sealed unsafe class NetworkNamespace : IDisposable
 
     /// <summary>
     /// Runs a function inside this namespace: on a thread of its own that ends with it, or right here when this thread
-    /// was made for such work already (<see cref="RunOnThread"/>), which then goes back to where it was.
+    /// was made for such work already (<see cref="RunOnThread(Action)"/>), which then goes back to where it was.
     /// </summary>
     /// <exception cref="KernelException">setns failed. What <paramref name="function"/> throws comes through as it is.</exception>
     public T Run<T>(Func<T> function)
@@ -161,6 +161,14 @@ public sealed unsafe class NetworkNamespace : IDisposable
             action();
         else
             RunOnNewThread(action);
+    }
+
+    /// <inheritdoc cref="RunOnThread(Action)"/>
+    public static T RunOnThread<T>(Func<T> function)
+    {
+        T result = default!;
+        RunOnThread(() => { result = function(); });
+        return result;
     }
 
     /// <summary>Runs an action on a fresh thread whose namespaces may be changed freely: it never returns to a pool.</summary>

@@ -17,9 +17,12 @@ public sealed class NetlinkSocket : IDisposable
     private const int BatchOctets = 256 * 1024;
     private const int DumpTries = 10;
     private const ushort ExtAckMessage = 1;
+
+    // Sockets are made for one operation, mostly on a thread that ends with it. The shared pool would keep the buffer for that thread
+    // and lose it, and every few new ones would cause a full garbage collection.
+    private static readonly ArrayPool<byte> Buffers = ArrayPool<byte>.Create(BufferLength, maxArraysPerBucket: 16);
     private readonly INetlinkTransport _transport;
-    // Rented: sockets are made for one operation in a namespace and thrown away, hundreds in one pass.
-    private readonly byte[] _buffer = ArrayPool<byte>.Shared.Rent(BufferLength);
+    private readonly byte[] _buffer = Buffers.Rent(BufferLength);
     private bool _disposed;
     private uint _sequence;
 
@@ -185,7 +188,7 @@ public sealed class NetlinkSocket : IDisposable
             return;
         _disposed = true;
         _transport.Dispose();
-        ArrayPool<byte>.Shared.Return(_buffer);
+        Buffers.Return(_buffer);
     }
 
     private static (int Length, int Count) Chunk(ReadOnlySpan<byte> octets)

@@ -9,7 +9,8 @@ namespace OverlayNet.Vip.Balancers;
 /// rules are in place. Not thread-safe.
 /// </summary>
 /// <param name="name">The balancer that reports name.</param>
-public sealed class FlowReconciler(string name, TimeProvider time)
+/// <param name="mayHaveHadTable">By a container's namespace, see <see cref="Nft.NftBalancer.MayHaveHadTable"/>; null: any may.</param>
+public sealed class FlowReconciler(string name, TimeProvider time, Func<string, bool>? mayHaveHadTable = null)
 {
     // Catches what no change announces, such as a packet that passed the old rules while they were being replaced.
     private static readonly TimeSpan ResyncInterval = TimeSpan.FromMinutes(1);
@@ -52,11 +53,18 @@ public sealed class FlowReconciler(string name, TimeProvider time)
             (scope, tracked.ResyncAt) = (scope > FlowScope.Containers ? scope : FlowScope.Containers, now + ResyncInterval);
         if (scope == FlowScope.None && config.Settled.Contains(network.Vni) && tracked.Read.Contains(network.Netns))
             return [];
+        // A service with a VIP that nftables does not serve is IPVS's, which has rules of its own in the containers.
+        var usesIpvs = scope > FlowScope.Network && network.OtherServices.Any(service => service.Addresses.Count > 0);
         List<Sweep> all = [new(tracked, null, scope), .. network.Entrance is null ? network.Tasks.Select(InContainer) : []];
         tracked.Read.IntersectWith(all.Where(sweep => !repaired.Contains(sweep.Path)).Select(sweep => sweep.Id));
+        tracked.Translating.IntersectWith(tracked.Read);
         return all.Where(sweep => sweep.Scope != FlowScope.None || sweep.IsFirst);
 
-        Sweep InContainer(VipTask task) => new(tracked, task, scope > FlowScope.Network ? scope : FlowScope.None);
+        Sweep InContainer(VipTask task) => new(tracked, task, scope > FlowScope.Network && MayTranslate(task) ? scope : FlowScope.None);
+
+        // Docker's resolver gives every container entries of its own, and reading them takes milliseconds for each container.
+        bool MayTranslate(VipTask task) =>
+            usesIpvs || tracked.Translating.Contains(task.EndpointId) || mayHaveHadTable?.Invoke(task.NetnsPath) != false;
     }
 
     /// <param name="sweeps">Of one namespace, which is read once for all of them.</param>
@@ -77,6 +85,8 @@ public sealed class FlowReconciler(string name, TimeProvider time)
                 var (rules, isFirst) = (sweep.Network.Rules, sweep.IsFirst);
                 if (isFirst)
                     flows.ForEach(flow => rules.Adopt(flow, now));
+                if (flows.Exists(flow => flow.HasDestinationNat && rules.Network.IsInSubnet(flow.Original.Destination)))
+                    sweep.Network.Translating.Add(sweep.Id);
                 stale.UnionWith(flows.Where(flow => rules.IsStale(flow, sweep.Task, isFirst)));
             }
             if (conntrack.Delete(stale) is > 0 and var deleted)
@@ -96,6 +106,9 @@ public sealed class FlowReconciler(string name, TimeProvider time)
 
         /// <summary>The <see cref="Sweep.Id"/> of each namespace that has been read since its rules were last missing.</summary>
         internal HashSet<string> Read { get; } = [];
+
+        /// <summary>Those among them that had translated flows to the subnet, which can outlast the table and the daemon.</summary>
+        internal HashSet<string> Translating { get; } = [];
 
         internal DateTimeOffset ResyncAt { get; set; }
     }

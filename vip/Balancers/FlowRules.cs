@@ -24,6 +24,8 @@ internal enum FlowScope
 /// </summary>
 internal sealed class FlowRules(VipNetwork initial)
 {
+    // Reading a namespace's entries walks the kernel's whole table, so searches that can only find a ping are collected for this long.
+    private static readonly TimeSpan PingSearchDelay = TimeSpan.FromSeconds(1);
     private readonly Dictionary<IPAddress, Target> _targets = [];
     private readonly Dictionary<(IPAddress Vip, IPAddress Server), DateTimeOffset> _deadlines = [];
 
@@ -33,6 +35,7 @@ internal sealed class FlowRules(VipNetwork initial)
     // VIPs that have gone since the flows were read last.
     private readonly HashSet<IPAddress> _removed = [];
     private HashSet<IPAddress>? _kept, _answersDirectly, _containerVips;
+    private DateTimeOffset? _pingSearchAt;
 
     internal VipNetwork Network { get; private set; } = initial with { Services = [], OtherServices = [] };
 
@@ -62,7 +65,10 @@ internal sealed class FlowRules(VipNetwork initial)
                 scope = Max(scope, FlowScope.Network);
             (Network, _kept, _answersDirectly, _containerVips) = (next, null, null, null);
         }
-        return Expire(now) ? FlowScope.Connections : scope;
+        scope = Expire(now) ? FlowScope.Connections : _pingSearchAt <= now ? Max(scope, FlowScope.Network) : scope;
+        if (scope != FlowScope.None)
+            _pingSearchAt = null;
+        return scope;
     }
 
     /// <summary>Starts the deadline of a flow that an earlier process left on a backend that drains or has gone.</summary>
@@ -174,11 +180,14 @@ internal sealed class FlowRules(VipNetwork initial)
             if (servers.Any(server => !server.Drains) && !_deadlines.Remove((vip, servers.Key)))
                 _expired.Remove((vip, servers.Key));
         }
-        // A container's ping that began before the VIP existed is served by the network's namespace, and need not be looked for.
         if (old is null)
-            return next!.Service.BalancedPorts is var ports && (ports.Count == 0 || ports.Any(port => port.Protocol == VipPort.Udp))
-                ? FlowScope.Containers
-                : FlowScope.Network;
+        {
+            if (next!.Service.BalancedPorts is var ports && (ports.Count == 0 || ports.Any(port => port.Protocol == VipPort.Udp)))
+                return FlowScope.Containers;
+            // A container's ping that began before the VIP existed is served by the network's namespace, so only that is searched.
+            _pingSearchAt ??= now + PingSearchDelay;
+            return FlowScope.None;
+        }
         if (next is null)
             _removed.Add(vip);
         var isStale = old.IsTranslated != next?.IsTranslated || !old.Service.BalancedPorts.SequenceEqual(next.Service.BalancedPorts);

@@ -24,10 +24,10 @@ public sealed class PublishedPorts(IngressHost host, TimeProvider time) : IIngre
     private Dictionary<int, Plan> _plans = [];
 
     /// <summary>Makes the kernel publish exactly this; adopts what is there.</summary>
-    public BalancerReport Apply(VipConfig config) => OnThread(config, write: true);
+    public BalancerReport Apply(VipConfig config) => NetworkNamespace.RunOnThread(() => Run(config, write: true));
 
     /// <summary>What <see cref="Apply"/> would change; reads only.</summary>
-    public BalancerReport Observe(VipConfig config) => OnThread(config, write: false);
+    public BalancerReport Observe(VipConfig config) => NetworkNamespace.RunOnThread(() => Run(config, write: false));
 
     /// <summary>Flows from outside and from the host to each backend.</summary>
     public IReadOnlyList<RealServerStatistics> ReadStatistics(VipConfig config)
@@ -49,14 +49,6 @@ public sealed class PublishedPorts(IngressHost host, TimeProvider time) : IIngre
         var link = new RouteLinks(route).Get(uplink);
         return link is null ? [] : [.. new RouteAddresses(route).Dump()
             .Where(address => address.Interface == link.Index && !address.Address.IsIPv6LinkLocal).Select(address => address.Address)];
-    }
-
-    /// <summary>One thread that may move between namespaces for the whole pass, instead of one for each look.</summary>
-    private BalancerReport OnThread(VipConfig config, bool write)
-    {
-        BalancerReport report = null!;
-        NetworkNamespace.RunOnThread(() => report = Run(config, write));
-        return report;
     }
 
     private BalancerReport Run(VipConfig config, bool write)

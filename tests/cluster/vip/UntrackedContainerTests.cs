@@ -104,6 +104,40 @@ public sealed class UntrackedContainerTests : IDisposable
             () => senders.Select(sender => Ask(sender).ElementAtOrDefault(1)).SequenceEqual([_client.Address, _client.Address6]));
     }
 
+    [Theory]
+    [InlineData("never")]
+    [InlineData("earlier")]
+    [InlineData("before a restart")]
+    public void A_container_with_NAT_of_its_own_is_searched_for_stale_flows_only_if_it_has_had_a_table(string hadTable)
+    {
+        Commands.AsRootIn(_client.Netns, "nft", "table ip own { chain out { type nat hook output priority 0; " +
+            "ip daddr 127.0.0.11 dnat to 127.0.0.12; }; }").Succeeded();
+        if (hadTable == "earlier")
+        {
+            _lab.Do("service update --balancer nft web");
+            Wait.Until("the table is there", () => HasBalancerTable(_client));
+            _lab.Do("service update --balancer auto web");
+            Wait.Until("the table is gone", () => !HasBalancerTable(_client));
+        }
+        Commands.AsRootIn(_client.Netns, "conntrack", "-I", "-p", "udp", "-s", _client.Address!, "-d", Vip4, "--sport", "4000",
+            "--dport", "80", "--dst-nat", _backend.Address!, "-t", "300").Succeeded();
+        if (hadTable == "before a restart")
+        {
+            _lab.Two.Kill();
+            _lab.Two.Start();
+        }
+        _lab.Backend("web2", _lab.Two, "web");
+        Assert.True(HasFlow());
+
+        _backend.Remove();
+        // It returns when this node has applied a later revision.
+        _lab.Cluster.Attach("later", _lab.Two, "app");
+
+        Assert.Equal(hadTable == "never", HasFlow());
+
+        bool HasFlow() => Commands.AsRootIn(_client.Netns, "conntrack", "-L", "-p", "udp").Succeeded().Output.Contains("sport=4000 ");
+    }
+
     [Fact]
     public void A_table_stays_until_the_connections_that_it_translated_have_ended()
     {

@@ -37,7 +37,7 @@ public sealed class NftBalancer : IBalancer
             ? $"scheduler {service.Scheduler} needs per-backend connection counts, which only the ipvs balancer has"
             : null;
 
-    public BalancerReport Apply(VipConfig config) => OnThread(() => Run(config, observe: false));
+    public BalancerReport Apply(VipConfig config) => NetworkNamespace.RunOnThread(() => Run(config, observe: false));
 
     public BalancerReport Observe(VipConfig config)
     {
@@ -45,10 +45,13 @@ public sealed class NftBalancer : IBalancer
         using var observer = new NftBalancer(Name, _prefix);
         foreach (var path in _namespaces.Values)
             observer._namespaces[path.Path] = new NftNamespace(path.Path, path.IsNetwork, observer._closer, _prefix);
-        return OnThread(() => observer.Run(config, observe: true));
+        return NetworkNamespace.RunOnThread(() => observer.Run(config, observe: true));
     }
 
-    public IReadOnlyList<RealServerStatistics> ReadStatistics(VipConfig config) => OnThread(() => Count(config));
+    public IReadOnlyList<RealServerStatistics> ReadStatistics(VipConfig config) => NetworkNamespace.RunOnThread(() => Count(config));
+
+    /// <summary>Whether a container may have had a table of this balancer since the daemon started.</summary>
+    public bool MayHaveHadTable(string netnsPath) => _namespaces.GetValueOrDefault(netnsPath)?.HasHadTable != false;
 
     public void Dispose()
     {
@@ -77,14 +80,6 @@ public sealed class NftBalancer : IBalancer
             }
         }
         return statistics;
-    }
-
-    /// <summary>One thread that may move between namespaces for the whole pass, instead of one for each look.</summary>
-    private static T OnThread<T>(Func<T> pass)
-    {
-        T result = default!;
-        NetworkNamespace.RunOnThread(() => result = pass());
-        return result;
     }
 
     private static IEnumerable<(string Path, bool IsNetwork)> PathsOf(VipNetwork network) =>

@@ -25,6 +25,8 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
 
     internal bool IsNetwork { get; } = isNetwork;
 
+    internal bool HasHadTable { get; private set; }
+
     internal NetworkNamespace Open() => IsNetwork ? NamedNamespaces.OpenPinned(Path) : NetworkNamespace.Open(Path);
 
     /// <summary>Whether exactly these were written here last; the kernel is not asked.</summary>
@@ -84,6 +86,7 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
                 _held = images.Where(image => tables.ContainsKey(image.Schema.Table))
                     .ToDictionary(image => image.Schema.Table, image => (image, image.Version, tables[image.Schema.Table]));
                 _known = true;
+                HasHadTable |= tables.Count > 0 || result.Written > 0;
                 return result;
             }
             finally
