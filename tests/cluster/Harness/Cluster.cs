@@ -65,12 +65,18 @@ public sealed class Cluster : IDisposable
     /// <summary>A cluster whose hosts have those profiles.</summary>
     public static Cluster StartOn(int nodes, params HostProfile[] profiles) => Form(Lay(nodes, 4, profiles), []);
 
-    private static Cluster Form(Cluster cluster, string[] settings)
+    /// <summary>Three nodes with these <see cref="ClusterNode.Programs"/>.</summary>
+    public static Cluster StartFrom(string programs) => Form(Lay(3), [], programs);
+
+    private static Cluster Form(Cluster cluster, string[] settings, string? programs = null)
     {
         try
         {
             foreach (var node in cluster.Nodes)
+            {
                 node.Configure(settings);
+                node.Programs = programs;
+            }
             foreach (var node in cluster.Nodes)
                 node.Start();
             Script("form", cluster.Directory);
