@@ -34,8 +34,13 @@ internal sealed partial class DefaultRouteKeeper(
             var container = await connections.RoutingAsync(containerId, stop);
             var networks = (container?.Networks ?? []).Select(entry => Describe(entry.Key, entry.Value)).ToList();
             if (networks.Count > 1 && container?.SandboxKey is { Length: > 0 } sandbox)
-                DefaultRouteSwitch.Move(sandbox, [.. networks.SelectMany(network => network.Gateways)],
-                    own => Gateways(networks, networks.Find(network => network.Id == networkId), own));
+            {
+                DefaultRouteSwitch.Move(sandbox, [.. networks.SelectMany(network => network.Gateways)], (own, displaced) =>
+                {
+                    var marked = networks.ConvertAll(network => network with { WasDisplaced = network.Gateways.Any(displaced.Contains) });
+                    return Gateways(marked, marked.Find(network => network.Id == networkId), own);
+                });
+            }
         }
         catch (Exception e) when (e is DockerException or KernelException or OperationCanceledException)
         {
@@ -65,8 +70,9 @@ internal sealed partial class DefaultRouteKeeper(
             ([var only], _) => only,
             (_, null) => previous,
             (_, { IsOverlay: true }) => null,
-            // What Docker had chosen before (moby: libnetwork/sandbox.go, Endpoint.Less).
-            _ => previous ?? best.Where(network => network != joined && network.IsKnownToDocker)
+            // What Docker had chosen before (moby: libnetwork/sandbox.go, Endpoint.Less), unless that choice was corrected too.
+            // A resync that has seen the new route first has deleted ours.
+            _ => previous ?? best.Where(network => network != joined && network is { IsKnownToDocker: true, WasDisplaced: false })
                 .OrderByDescending(network => network.Gateways.Count).ThenBy(network => network.Name, StringComparer.Ordinal)
                 .FirstOrDefault(),
         };
@@ -87,8 +93,9 @@ internal sealed partial class DefaultRouteKeeper(
     /// <summary>One of a container's networks.</summary>
     /// <param name="Gateways">None for an internal network.</param>
     /// <param name="IsKnownToDocker">Docker has a gateway for it.</param>
+    /// <param name="WasDisplaced">The default route has been moved from it to an overlay network before.</param>
     internal sealed record Candidate(string? Id, string Name, int Priority, IReadOnlyList<IPAddress> Gateways, bool IsOverlay,
-        bool IsKnownToDocker);
+        bool IsKnownToDocker, bool WasDisplaced = false);
 
     private static partial class Log
     {

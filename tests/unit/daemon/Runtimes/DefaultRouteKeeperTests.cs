@@ -14,6 +14,8 @@ public sealed class DefaultRouteKeeperTests
         Assert.Same(Edge, Holder([Edge, Bridge], Bridge, []));
         Assert.Null(Holder([Edge, Bridge, Apps], Apps, []));
         Assert.Same(Edge, Holder([Edge, Bridge, Apps], Apps, Edge.Gateways));
+        // A resync has deleted our route before the event was handled.
+        Assert.Same(Edge, Holder([Edge, Bridge with { WasDisplaced = true }, Apps], Apps, []));
         // With -p, docker_gwbridge had the route.
         Assert.Null(Holder([Edge with { IsKnownToDocker = false }, Bridge], Bridge, []));
     }
