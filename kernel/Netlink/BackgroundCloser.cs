@@ -22,7 +22,9 @@ public sealed class BackgroundCloser : IDisposable
         if (_thread is null)
         {
             _thread = Supervisor.Thread(Name, Run, () => _queue.IsCompleted);
-            _thread.Start();
+            // A thread inherits the namespace that its creator is in, and would keep a container's alive.
+            using var host = NetworkNamespace.OpenHost();
+            host.Run(_thread.Start);
         }
         _queue.Add((socket, lastUse));
     }
