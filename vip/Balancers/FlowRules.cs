@@ -65,8 +65,8 @@ internal sealed class FlowRules(VipNetwork initial)
                 scope = Max(scope, FlowScope.Network);
             (Network, _kept, _answersDirectly, _containerVips) = (next, null, null, null);
         }
-        scope = Expire(now) ? FlowScope.Connections : _pingSearchAt <= now ? Max(scope, FlowScope.Network) : scope;
-        if (scope != FlowScope.None)
+        scope = Expire(now) ? FlowScope.Connections : _pingSearchAt <= now ? FlowScope.Containers : scope;
+        if (scope >= FlowScope.Containers)
             _pingSearchAt = null;
         return scope;
     }
@@ -184,7 +184,6 @@ internal sealed class FlowRules(VipNetwork initial)
         {
             if (next!.Service.BalancedPorts is var ports && (ports.Count == 0 || ports.Any(port => port.Protocol == VipPort.Udp)))
                 return FlowScope.Containers;
-            // A container's ping that began before the VIP existed is served by the network's namespace, so only that is searched.
             _pingSearchAt ??= now + PingSearchDelay;
             return FlowScope.None;
         }

@@ -139,6 +139,39 @@ public sealed class UntrackedContainerTests : IDisposable
     }
 
     [Fact]
+    public void Udp_sockets_leave_a_backend_that_was_replaced_while_their_container_was_disconnected()
+    {
+        var senders = BothFamilies.Select(web => _lab.Open(_client.Netns, web, udp: true)).ToList();
+        senders.ForEach(sender => Follows(sender, "web1"));
+        _lab.Two.Cli("detach", "--network", "app", "--netns", _client.NetnsPath);
+        _lab.Backend("web2", _lab.Two, "web");
+        _backend.Remove();
+        _lab.Cluster.Attach("later", _lab.Two, "app");
+
+        _client.Attach("app", null, "--ip", _client.Address!, "--ip6", _client.Address6!);
+
+        senders.ForEach(sender => Follows(sender, "web2"));
+    }
+
+    [Fact]
+    public void A_ping_from_behind_a_router_reaches_a_service_that_is_created_later()
+    {
+        var inner = _lab.Nest(_client);
+        Commands.AsRootIn(_client.Netns, "nft", "flush", "chain", "inet", "own", "out").Succeeded();
+        Wait.Until("the router has a table", () => HasBalancerTable(_client));
+        using var ping = BackgroundProcess.In(inner, "ping", "-n", "-i", "0.2", "10.65.0.201");
+        Wait.Until("the ping is tracked", () => Flows().Contains("dst=10.65.0.201"));
+
+        _lab.Do("service create --network app --vip 10.65.0.201 --port 80 later");
+        var backend = _lab.Backend("later1", _lab.One, "later");
+        Commands.AsRootIn(backend.Netns, "ip", "route", "add", "172.31.0.0/24", "via", _client.Address!).Succeeded();
+
+        Wait.Until("the ping is answered", () => ping.Output.Contains("bytes from 10.65.0.201"), TimeSpan.FromSeconds(20), Flows);
+
+        string Flows() => Commands.AsRootIn(_client.Netns, "conntrack", "-L", "-p", "icmp").Succeeded().Output;
+    }
+
+    [Fact]
     public void A_table_stays_until_the_connections_that_it_translated_have_ended()
     {
         _lab.Do("service update --balancer nft web");

@@ -23,6 +23,9 @@ public sealed class EbpfBalancer : IBalancer
     private readonly TimeProvider _time;
     private readonly ContainerCookies _cookies = new();
     private readonly Dictionary<ulong, NetnsNetworks> _netns = [];
+
+    // A path to each namespace, by cookie, as of the last ReadCookies.
+    private readonly Dictionary<ulong, string> _paths = [];
     private BalancerAvailability? _availability;
     private long _probedAt, _auditedAt;
     private string _cgroup = "";
@@ -126,7 +129,8 @@ public sealed class EbpfBalancer : IBalancer
     {
         var changes = new List<VipChange>();
         var errors = new List<VipError>();
-        if (_tables is null && !Open(networks, changes))
+        var isFirst = _tables is null;
+        if (isFirst && !Open(networks, changes))
             return new BalancerReport { Changes = changes };
         // A container learns of a network after the network's services are there, and forgets it before they go.
         var wanted = ReadCookies(networks, errors);
@@ -137,7 +141,9 @@ public sealed class EbpfBalancer : IBalancer
             Install(_tables.Maps);
             _attached = true;
         }
+        var arrived = isFirst ? [.. wanted] : Changed(wanted);
         LearnNetns(wanted, changes);
+        CatchUp([.. arrived.Select(entry => _paths[entry.Key])], changes);
         Reap(all, changes, errors);
         // Last, so that no change waits for it.
         if (_time.GetElapsedTime(_auditedAt) >= AuditAfter)
@@ -235,6 +241,7 @@ public sealed class EbpfBalancer : IBalancer
     private Dictionary<ulong, NetnsNetworks> ReadCookies(VipNetwork[] networks, List<VipError> errors)
     {
         var networksOf = new Dictionary<ulong, List<uint>>();
+        _paths.Clear();
         foreach (var network in networks)
         {
             foreach (var task in network.Tasks)
@@ -242,6 +249,7 @@ public sealed class EbpfBalancer : IBalancer
                 try
                 {
                     var cookie = _cookies.Get(task.NetnsPath);
+                    _paths[cookie] = task.NetnsPath;
                     if (!networksOf.TryGetValue(cookie, out var list))
                         networksOf[cookie] = list = [];
                     list.Add((uint)network.Vni);
@@ -277,6 +285,14 @@ public sealed class EbpfBalancer : IBalancer
         foreach (var (cookie, value) in changed)
             _netns[cookie] = value;
         changes.Add(Change("all", $"{changed.Length} containers added to the BPF maps"));
+    }
+
+    /// <summary>A container that was disconnected from a network may still have sockets to backends that have gone since.</summary>
+    private void CatchUp(string[] paths, List<VipChange> changes)
+    {
+        var (moved, destroyed) = new SocketReaper(_tables!.Maps, paths, (_, _) => true).MoveDatagrams(_tables.Agrees);
+        if (moved + destroyed > 0)
+            changes.Add(Change("all", $"{moved} sockets of returning containers moved to other backends, and {destroyed} closed"));
     }
 
     private ulong[] Gone(Dictionary<ulong, NetnsNetworks> wanted) => [.. _netns.Keys.Where(cookie => !wanted.ContainsKey(cookie))];

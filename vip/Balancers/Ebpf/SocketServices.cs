@@ -79,7 +79,7 @@ internal sealed class SocketServices
     {
         var record = Maps.Backends[(int)origin.Backend];
         var vip = origin.Vip.Address.IsIPv4MappedToIPv6 ? origin.Vip.Address.MapToIPv4() : origin.Vip.Address;
-        return (record.Flags & (BackendFlags.Removed | BackendFlags.NoDatagrams)) == 0
+        return record.Generation == origin.Generation && (record.Flags & (BackendFlags.Removed | BackendFlags.NoDatagrams)) == 0
             && _services.Values.FirstOrDefault(served => served.Index == record.Service) is { Service: var service } owner
             && service.Addresses.Contains(vip)
             && service.RealServers.Any(real => owner.Backends.GetValueOrDefault(real.EndpointId) == origin.Backend

@@ -19,7 +19,7 @@ public sealed class FlowRulesTests
 
         Assert.Equal(FlowScope.None, Add(VipPort.Tcp, second: 0));
         Assert.Equal(FlowScope.None, Add(VipPort.Tcp, second: 0.5));
-        Assert.Equal(FlowScope.Network, rules.Update(rules.Network, At(1)));
+        Assert.Equal(FlowScope.Containers, rules.Update(rules.Network, At(1)));
         Assert.Equal(FlowScope.None, rules.Update(rules.Network, At(2)));
         Assert.Equal(FlowScope.None, Add(VipPort.Tcp, second: 3));
         Assert.Equal(FlowScope.Containers, Add(VipPort.Udp, second: 3));
