@@ -184,7 +184,7 @@ internal sealed class RecoveryFindings(
     private Finding RolledBack(IReadOnlyList<string> newer)
     {
         var names = string.Join(' ', newer);
-        return Error("recovery.rolled-back", Name, "this manager's cluster state is older than that of its nodes",
+        return Error("recovery.rolled-back", Name, "this manager's cluster state is older than that of other nodes",
             ProbedNode.ViewsOf(directory.Recent.All).FirstOrDefault(view => view.HasData && newer.Contains(view.Node)) is { } running
                 ? $"manager {running.Node} has newer data; if this persists, 'overlaynet status' there names the repair"
                 : $"start the managers {names}; if they are lost for good, run: overlaynet recover --destroyed {names}");

@@ -181,7 +181,8 @@ internal sealed partial class ManagerPart
         var kept = stored is null ? null : Keep("before-restore", stored);
         Step(kept is null ? $"could not back up the current cluster state before the restore: {unreadable}"
             : $"saved a backup of the current cluster state to {kept}");
-        var known = new[] { restored.Incarnation, present.Incarnation, _agent.Follower.Committed.Incarnation, NewestElsewhere() }.Max();
+        var elsewhere = Math.Max(NewestElsewhere(), Rollback.NewerThan(present.Incarnation) ?? 0);
+        var known = new[] { restored.Incarnation, present.Incarnation, _agent.Follower.Committed.Incarnation, elsewhere }.Max();
         var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(known, _time.GetUtcNow()));
         await WaitForCertificateAsync(backup with { Content = plan.Content }, cancel);
         return await ReplaceRegistryAsync(identity, plan.Content, kept, steps, Step, cancel) with { Changes = plan.Changes };

@@ -56,6 +56,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         Store = new ManagerStore(options, identity, agent.Registry.Over(_http, MajorityGeneration).JoinStoreAsync, time, loggers)
         {
             NewestElsewhere = NewestElsewhere,
+            IsSuperseded = IsSuperseded,
             KnownManagers = directory.Managers,
         };
         Health = new HealthSharing(() => Snapshot, NodeId, _http, time, _stop.Token);
@@ -85,7 +86,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     public string? StoreProblem => Store.Trouble.Length > 0 ? Store.Trouble
         : Registry is null ? "the manager is still opening the cluster database"
         : Store.Etcd?.Client.DeniesWrites == true ? "etcd denies this manager's writes; its user needs readwrite permission on /overlaynet/"
-        : IsSuperseded() ? "another manager has newer cluster state"
+        : NewerStore() is not null ? "another manager has newer cluster state"
         : Store.IsExternal ? IsWorking ? null : $"the external etcd does not answer: {Store.Etcd?.Client.Trouble}"
         : Store.Record is null ? null
         : Store.Process.Running is null ? $"etcd exited: {Store.Process.Log.ExitReason()}"
@@ -323,6 +324,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         using var timer = new PeriodicTimer(SupervisePeriod, _time);
         while (await RegistryCore.TickAsync(timer, stop))
         {
+            if (Store.Switch?.Identity.Incarnation is { } own && NewerStore() is { } newer && newer.Incarnation > own)
+                Rollback.Notice(own, newer);
             if (IsWorking || OthersServe)
                 Volatile.Write(ref _servedAt, _time.GetTimestamp());
             if (Store.Record is not null)
@@ -412,26 +415,34 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         }
     }
 
-    /// <summary>While the member is rebuilt, the record already has the other store's token, but the old store is still in use.</summary>
-    private bool IsSuperseded() => !Store.IsExternal
-        && (Store.Record is { Incarnation: 0 } ? MajorityGeneration() : NewestElsewhere()) > Store.Switch?.Identity.Incarnation;
+    /// <inheritdoc cref="ClusterRegistryOptions.IsSuperseded"/>
+    private bool IsSuperseded() =>
+        NewerStore() is not null || (Store.Switch is { } store && Rollback.NewerThan(store.Identity.Incarnation) is not null);
+
+    /// <summary>The newest store that is served right now and supersedes the one in use; null: there is none.</summary>
+    private ServingStore? NewerStore() => Store.IsExternal ? null : Serving()
+        // While the member is rebuilt, the record already has the other store's token.
+        .Where(other => other.Incarnation > Store.Switch?.Identity.Incarnation && (IsElsewhere(other) || Store.Record?.Incarnation == 0))
+        .MaxBy(other => other.Incarnation);
+
+    private bool IsElsewhere(ServingStore other) => other.Token is null || other.Token != Store.Record?.Token;
 
     /// <summary>The latest incarnation that a manager serves from another store than this manager's.</summary>
-    private long NewestElsewhere() => Serving().Where(other => other.Token is null || other.Token != Store.Record?.Token)
-        .Select(other => other.Incarnation).DefaultIfEmpty().Max();
+    private long NewestElsewhere() => Serving().Where(IsElsewhere).Select(other => other.Incarnation).DefaultIfEmpty().Max();
 
     /// <summary>
     /// What the other members of this manager's store serve, unless another store is newer. A diverged member may have begun a later
     /// generation by itself, and must still be rebuilt from them.
     /// </summary>
-    private long? MajorityGeneration() => Serving().DefaultIfEmpty().MaxBy(other => other.Incarnation) is { Token: not null } newest
+    private long? MajorityGeneration() => Serving().MaxBy(other => other.Incarnation) is { Token: not null } newest
         && newest.Token == Store.Record?.Token ? newest.Incarnation : null;
 
     /// <summary>The stores that other managers serve with a majority.</summary>
-    private IEnumerable<(long Incarnation, string? Token)> Serving() => Peers.Reports
+    private IEnumerable<ServingStore> Serving() => Peers.Reports
         .Where(r => r.Store == "etcd" && r.ClusterId == _identity.Current.Membership.ClusterId && r.ConfirmedMsAgo is >= 0 and < 3000)
-        .Select(report => (report.Incarnation, report.StoreToken))
-        .Concat(_directory.Views.Where(view => view.Serving).Select(view => (view.Position.Incarnation, view.StoreToken)));
+        .Select(r => new ServingStore(Snapshot.Nodes.GetValueOrDefault(r.NodeId)?.Name ?? r.NodeId, r.Incarnation, r.StoreToken))
+        .Concat(_directory.Views.Where(view => view.Serving)
+            .Select(view => new ServingStore(view.Node, view.Position.Incarnation, view.StoreToken)));
 
     private ManagerReport Report()
     {

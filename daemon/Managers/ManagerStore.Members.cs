@@ -8,7 +8,7 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
-/// <param name="Status">Null: it does not answer.</param>
+/// <param name="Status">Null: it does not answer, or its address now belongs to another etcd cluster.</param>
 internal sealed record MemberState(Member Member, StatusResponse? Status)
 {
     public bool Reachable => Status is { Leader: not 0 };
@@ -46,13 +46,15 @@ internal sealed partial class ManagerStore
         var client = store.Client;
         var list = await client.ReadAsync(EtcdMethods.MemberList, new MemberListRequest(), MemberListResponse.Parser, cancel,
             needsLeader: false);
+        store.ThrowIfOther(list.Header);
         return await Task.WhenAll(list.Members.Select(async member =>
         {
             if (member.ClientURLs.Count == 0)
                 return new MemberState(member, null);
             try
             {
-                return new MemberState(member, await client.StatusAsync(new Uri(member.ClientURLs[0]), cancel));
+                var status = await client.StatusAsync(new Uri(member.ClientURLs[0]), cancel);
+                return new MemberState(member, status.Header.ClusterId == store.EtcdClusterId ? status : null);
             }
             catch (GrpcException)
             {
@@ -110,7 +112,7 @@ internal sealed partial class ManagerStore
 
     private void ThrowIfWithoutPlace(StoreJoinRequest request)
     {
-        if (_rejoining || Record is { Incarnation: 0 } || Switch is not { } store
+        if (_rejoining || Record is { Incarnation: 0 } || Switch is not { } store || IsSuperseded()
             || Math.Max(request.Incarnation, NewestElsewhere()) > store.Identity.Incarnation)
             throw Refuse.Unavailable("this manager cannot add an etcd member now, because it has to join the etcd cluster itself first");
     }
@@ -138,9 +140,10 @@ internal sealed partial class ManagerStore
                 isItself ? "its manager is rejoining with an empty disk" : "the member is unreachable and a new manager is joining",
                     cancel);
         }
-        var added = await store.Client.ReadAsync(
+        // Only this manager's own member is certain to be in the cluster whose token the answer gives.
+        var added = await store.Client.Channel(new Uri(Place.ClientUrl)).CallAsync(
             EtcdMethods.MemberAdd, new MemberAddRequest { PeerURLs = { request.PeerUrl }, IsLearner = true }, MemberAddResponse.Parser,
-            cancel, EtcdMembership.AttemptTimeout);
+            EtcdMembership.AttemptTimeout, cancel);
         Log.Step(_logger, $"added an etcd member as a learner: {request.PeerUrl}");
         return new StoreJoinResponse
         {
@@ -178,7 +181,7 @@ internal sealed partial class ManagerStore
                 return;
             var isTroubled = Record is not null && (Process.Running is null || !(Switch.SinceConfirmed < StabilisationTime) || _isSilent);
             if (isDiverged || (Record is null ? NewestElsewhere() > Switch.Identity.Incarnation
-                : isTroubled ? await MustRebuildAsync(Record, cancel) : IsSuperseded(Record)))
+                : isTroubled ? await MustRebuildAsync(Record, cancel) : IsNewerServed(Record)))
                 await RejoinAsync(cancel);
             // A rebuild that was interrupted, or has just begun.
             if (Record is { Incarnation: 0 })
@@ -311,12 +314,12 @@ internal sealed partial class ManagerStore
         Log.Step(_logger, "freed space in etcd and cleared the NOSPACE alarm");
     }
 
-    private bool IsSuperseded(StoreRecord record) => record.Incarnation > 0 && NewestElsewhere() > record.Incarnation;
+    private bool IsNewerServed(StoreRecord record) => record.Incarnation > 0 && NewestElsewhere() > record.Incarnation;
 
     /// <summary>Whether the others work without this member, and it cannot return with the data that it has.</summary>
     private async Task<bool> MustRebuildAsync(StoreRecord record, CancellationToken cancel)
     {
-        if (IsSuperseded(record))
+        if (IsNewerServed(record))
             return true;
         var isBroken = IsDataLost(record) || (Process.KeepsCrashing
             && !Process.Log.ExitReason().Contains("bind:", StringComparison.Ordinal));

@@ -22,13 +22,18 @@ internal sealed partial class ManagerStore
     /// <exception cref="RegistryStoreException">Nothing can be read.</exception>
     public async Task<BackupFile> ExportAsync(string node, bool isPolled, CancellationToken cancel)
     {
-        if (Switch is { } store)
+        if (Switch?.Current is { } store)
         {
             try
             {
                 if (!(store.SinceConfirmed > TimeSpan.FromSeconds(10)))
                     return BackupFile.Of(store.Identity, await store.RangeAsync("", cancel: cancel), node, confirmed: true,
                         _time.GetUtcNow());
+            }
+            catch (Exception e) when (e is RegistryStoreException or ObjectDisposedException && store != Switch.Current)
+            {
+                // This manager has rejoined the others meanwhile.
+                return await ExportAsync(node, isPolled, cancel);
             }
             catch (RegistryStoreException e)
             {

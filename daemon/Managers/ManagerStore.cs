@@ -78,6 +78,9 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     /// known.</summary>
     public Func<long> NewestElsewhere { get; init; } = () => 0;
 
+    /// <inheritdoc cref="ClusterRegistryOptions.IsSuperseded"/>
+    public Func<bool> IsSuperseded { get; init; } = () => false;
+
     /// <summary>The API addresses of the managers, as far as this node knows them.</summary>
     public Func<IEnumerable<Uri>> KnownManagers { get; init; } = () => [];
 

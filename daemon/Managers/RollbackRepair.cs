@@ -19,11 +19,24 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
     private readonly ConcurrentDictionary<string, Evidence> _evidence = new();
     private readonly ConcurrentDictionary<string, (LostNode Node, long At)> _lost = new();
 
+    // Does not expire: that manager's store still wins when it returns, so whatever this one accepted meanwhile would be lost.
+    private volatile Evidence? _newerStore;
+
     /// <param name="Incarnation">Of this registry when the node asked.</param>
     private sealed record Evidence(long Incarnation, RegistryPosition Copy, IReadOnlyList<string> Managers, long FirstAt, long LastAt);
 
     /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
-    public bool IsPending(long incarnation) => _evidence.Any(entry => IsCurrent(entry.Value, incarnation));
+    public bool IsPending(long incarnation) =>
+        NewerThan(incarnation) is not null || _evidence.Any(entry => IsCurrent(entry.Value, incarnation));
+
+    /// <summary>The incarnation of another manager's store that was seen to supersede this one; null: none was.</summary>
+    public long? NewerThan(long incarnation) => _newerStore is { } known && known.Incarnation == incarnation ? known.Copy.Incarnation : null;
+
+    public void Notice(long incarnation, ServingStore newer)
+    {
+        var now = time.GetTimestamp();
+        _newerStore = new Evidence(incarnation, new RegistryPosition(newer.Incarnation, 0), [newer.Manager], now, now);
+    }
 
     /// <param name="managers">The names of the managers in the node's copy.</param>
     public void Notice(long incarnation, string nodeId, RegistryPosition copy, IReadOnlyList<string> managers)
@@ -75,7 +88,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
 
     /// <summary>Restores on several managers within one second give separate stores one incarnation. The lowest token wins.</summary>
     /// <param name="others">The stores that other managers serve.</param>
-    public Task BreakTieAsync(ClusterRegistry registry, IEnumerable<(long Incarnation, string? Token)> others, CancellationToken cancel)
+    public Task BreakTieAsync(ClusterRegistry registry, IEnumerable<ServingStore> others, CancellationToken cancel)
     {
         var (current, own, recovery) = (registry.Current, store.Record?.Token, registry.Replica.State.Recovery);
         var rivals = others.Where(other => other.Incarnation >= current.Incarnation && other.Token is not null && other.Token != own)
@@ -88,7 +101,8 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
     }
 
     private IEnumerable<Evidence> Current(ClusterRegistry registry) =>
-        _evidence.Values.Where(one => IsCurrent(one, registry.Current.Incarnation));
+        _evidence.Values.Where(one => IsCurrent(one, registry.Current.Incarnation))
+            .Concat(_newerStore is { } newer && newer.Incarnation == registry.Current.Incarnation ? [newer] : []);
 
     private bool IsCurrent(Evidence evidence, long incarnation) =>
         evidence.Incarnation == incarnation && time.GetElapsedTime(evidence.LastAt) < EvidenceLife;

@@ -26,7 +26,7 @@ public sealed record ClusterRegistryOptions
     /// <summary>Whether a node has shown that this incarnation has lost changes, and the repair has not begun yet.</summary>
     public Func<long, bool> IsRolledBack { get; init; } = _ => false;
 
-    /// <summary>Whether another manager serves a newer incarnation from another store, which is about to replace this one.</summary>
+    /// <summary>Whether another manager is known to have a newer incarnation in another store, which will replace this one.</summary>
     public Func<bool> IsSuperseded { get; init; } = () => false;
 
     /// <summary>Whether a node, given by its id, is this manager or another that is running.</summary>

@@ -104,8 +104,8 @@ public sealed class RegistryCore
             cancel.ThrowIfCancellationRequested();
             // The old store may still have a majority, but what it takes now is discarded with it.
             if (Options.IsSuperseded())
-                throw Refuse.Unavailable("another manager has restored or recovered the cluster state, and this manager is rejoining it",
-                    "retry in a few seconds, or run the command on that manager");
+                throw Refuse.Unavailable("another manager has restored or recovered the cluster state, and this manager has to rejoin it",
+                    "retry in a few seconds; if the error persists, 'overlaynet status' names the repair");
             Draft draft;
             T value;
             long incarnation;

@@ -1,4 +1,6 @@
 using OverlayNet.ClusterTests.Harness;
+using OverlayNet.Daemon.Managers;
+using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Registry.Store.Etcd.Wire;
 
@@ -34,6 +36,23 @@ public sealed class EtcdMembershipTests
         Assert.InRange((await removals).Count(hasRemoved => hasRemoved), 0, 1);
         var members = Commands.Run("etcdctl", "--endpoints", etcd.Url(leader).ToString().TrimEnd('/'), "member", "list").Succeeded();
         Assert.Equal(2, members.Text.Split('\n').Length);
+    }
+
+    /// <summary>After a restore, the address of a member of the old cluster belongs to the new one.</summary>
+    [Fact]
+    public async Task A_member_of_another_cluster_confirms_nothing_and_does_not_list_the_members()
+    {
+        using var old = new EtcdProcesses(1);
+        using var restored = new EtcdProcesses(1);
+        Assert.Equal((0, 0), (old.Leader(), restored.Leader()));
+        await (await EtcdStore.CreateAsync(old.Options(), new("cluster", 1), [])).DisposeAsync();
+        await using var store = (await EtcdStore.OpenAsync(old.Options() with { Members = [old.Url(0), restored.Url(0)] }))!;
+        Assert.Single(await ManagerStore.MembersAsync(store, CancellationToken.None));
+
+        old.Kill(0);
+
+        await Assert.ThrowsAnyAsync<RegistryStoreException>(() => ManagerStore.MembersAsync(store, CancellationToken.None));
+        Wait.Until("the store is not confirmed", () => store.SinceConfirmed > TimeSpan.FromSeconds(4));
     }
 
     private static ulong MemberId(EtcdClient client, Uri member)

@@ -64,6 +64,50 @@ public sealed class RestoreTests
         Assert.All(results, result => Assert.Equal(result.Code == 0, first.TryCli("network", "inspect", result.Name).Code == 0));
     }
 
+    [Theory]
+    [InlineData("returns")]
+    [InlineData("is lost")]
+    [InlineData("loses only its daemon")]
+    public void The_other_managers_wait_for_one_that_fails_right_after_its_restore(string fate)
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var (first, second, restoring, backup) = (world.Nodes[0], world.Nodes[1], world.Nodes[2], $"{world.Cluster.Directory}/backup");
+        Converge(first, world.Nodes);
+        restoring.Cli("backup", "--output", backup);
+        first.Cli("network", "create", "later");
+        // The others get its reports, but cannot ask it for a place in the new store.
+        Commands.AsRootIn(restoring.Netns, "nft", "table inet blocked { chain in { type filter hook input priority 0; " +
+            "iifname eth0 tcp dport 7373 reject with tcp reset; }; }").Succeeded();
+        restoring.Cli("restore", "--force", backup);
+        (fate == "loses only its daemon" ? restoring.Kill : (Action)restoring.PowerOff)();
+
+        UntilStatus(first, "recover --destroyed node3");
+        Wait.Until("the old store has a majority again and the reports have expired",
+            () => new[] { first, second }.All(node => !Status(node).Contains("no working store", StringComparison.Ordinal)), Limit);
+        Assert.All([first, second], node => Assert.Equal(1, node.TryCli("network", "create", "lost").Code));
+        Assert.Contains("stale", first.TryCli("network", "inspect", "absent").Error, StringComparison.Ordinal);
+
+        if (fate == "is lost")
+        {
+            Repair(first, "recover --destroyed node3");
+            Repair(first, "node rm --force node3");
+        }
+        else if (fate == "returns")
+        {
+            restoring.Boot();
+        }
+        else
+        {
+            Commands.AsRootIn(restoring.Netns, "nft", "delete table inet blocked").Succeeded();
+            restoring.Start();
+        }
+        ClusterNode[] managers = fate == "is lost" ? [first, second] : [.. world.Nodes];
+        Converge(first, managers);
+        ManagersCluster.UntilVoters(first, managers.Length);
+        Assert.Equal(fate == "is lost", first.TryCli("network", "inspect", "later").Code == 0);
+        Assert.Single(managers.Select(node => (string?)JsonNode.Parse(File.ReadAllText($"{node.State}/store.json"))!["token"]).Distinct());
+    }
+
     [Fact]
     public void A_dry_run_lists_what_the_restore_does_and_no_revocation_is_undone()
     {

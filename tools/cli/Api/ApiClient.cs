@@ -172,17 +172,17 @@ internal sealed class ApiClient : IDisposable
         {
             throw new DaemonUnreachable(_socket, $"no answer within {_patience.TotalSeconds:0} s") { IsSilent = true, IsRemote = _isRemote };
         }
-        if (response.IsSuccessStatusCode)
+        // Also before "not found": the object may exist in the current state.
+        if (response.Headers.TryGetValues(Protocol.ReadHeader, out var read) && read.First() == "stale" && !_saidStale
+            && (response.IsSuccessStatusCode || response.StatusCode == System.Net.HttpStatusCode.NotFound))
         {
-            if (response.Headers.TryGetValues(Protocol.ReadHeader, out var read) && read.First() == "stale" && !_saidStale)
-            {
-                _saidStale = true;
-                Console.Error.WriteLine(
-                    "overlaynet: stale: no quorum of managers is reachable, so this output comes from the node's cached state and may be " +
-                        "out of date");
-            }
-            return response;
+            _saidStale = true;
+            Console.Error.WriteLine(
+                "overlaynet: stale: no quorum of managers is reachable, so this output comes from the node's cached state and may be " +
+                    "out of date");
         }
+        if (response.IsSuccessStatusCode)
+            return response;
         using (response)
             throw await RefusalAsync(response, cancellation);
     }

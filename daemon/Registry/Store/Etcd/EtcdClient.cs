@@ -55,6 +55,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     private long _leftPreferredAt;
     private TimeSpan _returnAfter = FirstReturn;
     private long _confirmedAt;
+    private ulong _clusterId;
     private string _trouble = "";
 
     public EtcdClient(EtcdClientOptions options)
@@ -108,8 +109,12 @@ internal sealed partial class EtcdClient : IAsyncDisposable
 
     /// <summary>Begins to look after the home.</summary>
     /// <param name="probe">A key to read.</param>
-    public void Start(ByteString probe) =>
+    /// <param name="clusterId">After a restore, a member's address can belong to another cluster. Such a member is unfit.</param>
+    public void Start(ByteString probe, ulong clusterId)
+    {
+        _clusterId = clusterId;
         _probing = Supervisor.LoopAsync("etcd members", _ => ProbeAsync(probe), _stop.Token, _options.Time);
+    }
 
     /// <summary>A call that may be made again without harm: tried at one member after the other until the patience ends.</summary>
     /// <exception cref="GrpcException">Refused, or no member could answer.</exception>
@@ -293,8 +298,10 @@ internal sealed partial class EtcdClient : IAsyncDisposable
         try
         {
             var sent = _options.Time.GetTimestamp();
-            await Channel(member).CallAsync(EtcdMethods.Range, new RangeRequest { Key = key, KeysOnly = true }, RangeResponse.Parser,
-                AttemptTimeout, _stop.Token);
+            var answer = await Channel(member).CallAsync(
+                EtcdMethods.Range, new RangeRequest { Key = key, KeysOnly = true }, RangeResponse.Parser, AttemptTimeout, _stop.Token);
+            if (answer.Header.ClusterId != _clusterId)
+                throw new GrpcException(member.Authority, GrpcCode.Unavailable, "the member belongs to another etcd cluster", sent: true);
             Confirmed(sent);
             return true;
         }
@@ -339,6 +346,8 @@ internal sealed partial class EtcdClient : IAsyncDisposable
         {
             var list = await Channel(Home).CallAsync(EtcdMethods.MemberList, new MemberListRequest(), MemberListResponse.Parser,
                 AttemptTimeout, _stop.Token);
+            if (list.Header.ClusterId != _clusterId)
+                return;
             found = [.. list.Members.Where(m => !m.IsLearner && m.ClientURLs.Count > 0).Select(m => new Uri(m.ClientURLs[0]))
                 .OrderBy(m => m.ToString(), StringComparer.Ordinal)];
         }

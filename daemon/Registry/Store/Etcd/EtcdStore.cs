@@ -50,7 +50,7 @@ public sealed partial class EtcdStore : IRegistryStore
         _committer = new EtcdCommitter(client,
             new Compare { Key = _identityKey, Target = Compare.Types.CompareTarget.Value, Value = identity }, options.Time);
         Identity = JsonSerializer.Deserialize(identity.Span, EtcdJson.Default.StoreIdentity);
-        client.Start(_identityKey);
+        client.Start(_identityKey, clusterId);
     }
 
     public StoreIdentity Identity { get; }
@@ -313,7 +313,8 @@ public sealed partial class EtcdStore : IRegistryStore
             },
         }, TxnResponse.Parser, cancel);
 
-    private void ThrowIfOther(ResponseHeader header)
+    /// <exception cref="RegistryStoreException">The answer is from another etcd cluster than this store's.</exception>
+    internal void ThrowIfOther(ResponseHeader header)
     {
         if (header.ClusterId != _clusterId)
             throw new RegistryStoreException("the etcd cluster was replaced by a different cluster after this manager connected");
