@@ -44,7 +44,8 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
         .Where(route => route.Metric == Metric).Select(route => route.Gateway).OfType<IPAddress>()];
 
     /// <summary>Of the links from which <see cref="MoveTo"/> has taken the default route.</summary>
-    internal List<IPAddress> DisplacedGateways => [.. routes.Where(route => route.Metric == Metric && route.Table == TableOf(route.Interface))
+    internal List<IPAddress> DisplacedGateways => [.. routes
+        .Where(route => route.Metric == Metric && route.Table == TableOf(route.Interface))
         .Select(route => route.Gateway).OfType<IPAddress>()];
 
     internal IReadOnlyList<Route> Routes => routes;

@@ -30,7 +30,8 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
         NewerThan(incarnation) is not null || _evidence.Any(entry => IsCurrent(entry.Value, incarnation));
 
     /// <summary>The incarnation of another manager's store that was seen to supersede this one; null: none was.</summary>
-    public long? NewerThan(long incarnation) => _newerStore is { } known && known.Incarnation == incarnation ? known.Copy.Incarnation : null;
+    public long? NewerThan(long incarnation) =>
+        _newerStore is { } known && known.Incarnation == incarnation ? known.Copy.Incarnation : null;
 
     public void Notice(long incarnation, ServingStore newer)
     {
