@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using System.Reflection;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.TestRunner.Host;
@@ -50,6 +51,8 @@ internal static class Guest
             process.OutputDataReceived += Keep;
             process.ErrorDataReceived += Keep;
             process.Start();
+            // The guest of an interrupted run would keep a processor busy until its own time limit.
+            using var onTerm = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Commands.Run("kill", $"{process.Id}"));
             process.BeginOutputReadLine();
             process.BeginErrorReadLine();
             using (var lines = new ResultsFile(results))
