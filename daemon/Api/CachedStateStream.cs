@@ -15,6 +15,10 @@ internal static class CachedStateStream
 {
     // Sending a large cluster's state takes at most a tenth of a processor.
     private const int PauseFactor = 9;
+
+    // 20 MB/s. Anything slower was time spent waiting for a processor. Pausing for that too would delay the next state for longer than
+    // a capture holds a new container's packets.
+    private const int MinBytesPerTick = 2;
     private static readonly TimeSpan Heartbeat = TimeSpan.FromSeconds(1), MaxManagerSilence = TimeSpan.FromSeconds(5);
 
     public static async Task AnswerAsync(ApiCall call, INodeControl daemon)
@@ -40,7 +44,8 @@ internal static class CachedStateStream
                     Stale = follower.Stale || follower.Silent > MaxManagerSilence ? true : null,
                     Snapshot = ReferenceEquals(current, sent) ? null : current.ToContract(),
                 }, Default.WatchMessage);
-                var pause = Stopwatch.GetElapsedTime(started) * PauseFactor;
+                var ticks = Math.Min(Stopwatch.GetElapsedTime(started).Ticks, line.Length / MinBytesPerTick);
+                var pause = TimeSpan.FromTicks(ticks * PauseFactor);
                 sent = current;
                 await response.Body.WriteAsync(line, ends.Token);
                 await response.Body.WriteAsync("\n"u8.ToArray(), ends.Token);
