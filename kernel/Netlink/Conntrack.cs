@@ -30,8 +30,11 @@ public sealed record TrackedFlow(FlowTuple Original, FlowTuple Reply, uint Statu
 {
     private const uint SeenReply = 1 << 1, SourceTranslated = 1 << 4, DestinationTranslated = 1 << 5;
 
-    /// <summary>TCP_CONNTRACK_FIN_WAIT: from here on one side has closed.</summary>
-    private const byte FinWait = 4, Listen = 9;
+    // TCP_CONNTRACK_*. In the first two states one side has closed, and the other may still send.
+    private const byte FinWait = 4, CloseWait = 5, LastAck = 6, TimeWait = 7, Closed = 8;
+
+    /// <summary>The client sent the first FIN.</summary>
+    public bool ClientClosedFirst { get; init; }
 
     public bool HasReply => (Status & SeenReply) != 0;
 
@@ -39,8 +42,11 @@ public sealed record TrackedFlow(FlowTuple Original, FlowTuple Reply, uint Statu
 
     public bool HasSourceNat => (Status & SourceTranslated) != 0;
 
-    /// <summary>Not a TCP connection that is closing or closed: what draining waits for.</summary>
-    public bool IsLive => TcpState is < FinWait or Listen;
+    /// <summary>Packets may still follow, so the flow still needs its translation.</summary>
+    public bool IsOpen => TcpState is not (TimeWait or Closed);
+
+    /// <summary>The server may still answer, also to a client that has closed its half. Draining waits for these flows.</summary>
+    public bool IsLive => TcpState is FinWait or CloseWait ? ClientClosedFirst : IsOpen && TcpState != LastAck;
 }
 
 /// <summary>
@@ -61,7 +67,10 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
     private const ushort SourceIPv4 = 1, DestinationIPv4 = 2, SourceIPv6 = 3, DestinationIPv6 = 4;
     private const ushort ProtocolNumber = 1, PortSource = 2, PortDestination = 3, IcmpId = 4, IcmpType = 5, IcmpCode = 6,
         Icmp6Id = 7, Icmp6Type = 8, Icmp6Code = 9;
-    private const ushort InfoTcp = 1, InfoTcpState = 1;
+    private const ushort InfoTcp = 1, InfoTcpState = 1, InfoTcpFlagsOriginal = 4;
+
+    // IP_CT_TCP_FLAG_CLOSE_INIT (linux/netfilter/nf_conntrack_tcp.h).
+    private const byte TcpClosedFirst = 0x04;
 
     /// <summary>Opens the connection tracking of a namespace (null: the calling thread's).</summary>
     public static Conntrack Open(NetworkNamespace? netns = null) => new(NetlinkSocket.Open(NetlinkProtocol.Netfilter, netns));
@@ -136,7 +145,7 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
     {
         FlowTuple original = default, reply = default;
         uint status = 0, mark = 0, id = 0;
-        byte tcpState = 0;
+        byte tcpState = 0, tcpFlags = 0;
         foreach (var attribute in message.Attributes<NfHeader>())
         {
             switch (attribute.Type)
@@ -160,12 +169,12 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
                     foreach (var info in attribute.Nested)
                     {
                         if (info.Type == InfoTcp)
-                            tcpState = ParseTcpState(info.Nested);
+                            (tcpState, tcpFlags) = (FirstOctet(info.Nested, InfoTcpState), FirstOctet(info.Nested, InfoTcpFlagsOriginal));
                     }
                     break;
             }
         }
-        return new TrackedFlow(original, reply, status, tcpState, mark, id);
+        return new TrackedFlow(original, reply, status, tcpState, mark, id) { ClientClosedFirst = (tcpFlags & TcpClosedFirst) != 0 };
     }
 
     private List<TrackedFlow> Dump(NfFamily family, byte? protocol)
@@ -280,11 +289,11 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
         return new FlowTuple(source, destination, protocol, sourcePort, destinationPort) { IcmpType = icmpType, IcmpCode = icmpCode };
     }
 
-    private static byte ParseTcpState(NetlinkAttributes attributes)
+    private static byte FirstOctet(NetlinkAttributes attributes, ushort type)
     {
         foreach (var attribute in attributes)
         {
-            if (attribute.Type == InfoTcpState)
+            if (attribute.Type == type)
                 return attribute.U8;
         }
         return 0;

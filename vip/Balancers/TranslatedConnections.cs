@@ -13,7 +13,7 @@ internal static class TranslatedConnections
     internal static bool Exist(NetworkNamespace netns, params IPNetwork?[] subnets)
     {
         using var conntrack = Conntrack.Open(netns);
-        return conntrack.List().Exists(flow => flow is { HasDestinationNat: true, IsLive: true, Original.Protocol: VipPort.Tcp }
+        return conntrack.List().Exists(flow => flow is { HasDestinationNat: true, IsOpen: true, Original.Protocol: VipPort.Tcp }
             && subnets.Any(subnet => subnet?.Contains(flow.Original.Destination) == true));
     }
 }

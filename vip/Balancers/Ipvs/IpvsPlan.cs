@@ -60,7 +60,9 @@ internal sealed record IpvsPlan(
     /// <param name="unplanned">Virtual services in the kernel that this plan does not have.</param>
     internal IpvsPlan WithRetired(VipNetwork network, IEnumerable<DirectorService> unplanned)
     {
-        var busy = unplanned.Where(there => there.Destinations.Any(state => state.ActiveConnections > 0)).ToList();
+        // IPVS sees only the client's packets. After the client's FIN a connection is inactive, although the server may still send.
+        var busy = unplanned.Where(there => there.Service.Key.Protocol != VipPort.Udp && there.Destinations.Any(one => one.Connections > 0))
+            .ToList();
         if (busy.Count == 0)
             return this;
         var (services, addresses) = (Services.ToDictionary(), Addresses.ToHashSet());

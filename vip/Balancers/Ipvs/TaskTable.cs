@@ -89,7 +89,7 @@ internal static class TaskTable
     /// </summary>
     internal static IEnumerable<NfElement> OlderConnections(IEnumerable<TrackedFlow> flows, VipTask task, List<NfElement> wanted) =>
         from flow in flows
-        where flow is { HasDestinationNat: true, IsLive: true, Original.Protocol: VipPort.Tcp } && task.Has(flow.Original.Source)
+        where flow is { HasDestinationNat: true, IsOpen: true, Original.Protocol: VipPort.Tcp } && task.Has(flow.Original.Source)
         let vip = flow.Original.Destination.GetAddressBytes()
         where wanted.Contains(NfElement.Of(Vips(vip.Length == 4 ? NfProtocol.IPv4 : NfProtocol.IPv6), vip))
         select NfElement.Of(Older, Port(flow.Original.SourcePort));
