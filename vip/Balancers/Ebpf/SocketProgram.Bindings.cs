@@ -56,6 +56,37 @@ internal sealed partial class SocketProgram
         UpdateFlow();
     }
 
+    /// <summary>
+    /// A socket can reach one backend by several addresses, and a reply must appear to come from the one that it used last. Only the
+    /// table of flows knows that, so the binding at r8 is suspended until it expires. One write does it, as other threads may be reading.
+    /// </summary>
+    /// <param name="address">Where the frame has the address that the datagram goes to.</param>
+    private void SuspendBindingTo(int address, BpfRegister port)
+    {
+        // if (binding.real == address && binding.real_port == port) binding.vip_port = 0
+        var other = new BpfLabel("bound to another backend");
+        JumpUnlessAddress(R8, SocketBinding.RealAt, address, other);
+        _b.Load(BpfSize.Half, R1, R8, SocketBinding.RealPortAt);
+        _b.JumpIf(BpfCondition.NotEqual, R1, port, other);
+        _b.Store(BpfSize.Half, R8, SocketBinding.VipPortAt, 0);
+        _b.Mark(other);
+    }
+
+    /// <summary>After a datagram to a backend's own address, replies from there are no longer shown as a VIP's.</summary>
+    private void ForgetVipOfDestination()
+    {
+        // if (binding && !binding.connected) { suspend_binding_to(destination); delete flows[socket, destination, ToVip] }
+        GetStorage(create: false);
+        _b.JumpIf(BpfCondition.Equal, R0, 0, _pass);
+        _b.Move(R8, R0);
+        _b.Load(BpfSize.Word, R1, R8, SocketBinding.FlagsAt);
+        _b.JumpIf(BpfCondition.AnyBit, R1, (int)SocketBinding.Connected, _pass);
+        SuspendBindingTo(Key, R9);
+        ReadSocketCookie();
+        WriteFlowKey(Key, R9, FlowKey.ToVip);
+        CallWithKey(BpfHelper.MapDelete, maps.Flows, FlowKeyAt);
+    }
+
     /// <summary>The binding at r8, if it counted, counts no longer.</summary>
     private void ReleaseBinding()
     {

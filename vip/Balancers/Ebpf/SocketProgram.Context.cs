@@ -33,12 +33,14 @@ internal sealed partial class SocketProgram
         return _b.Assemble();
     }
 
-    private void Lookup(int map, int key)
+    private void Lookup(int map, int key) => CallWithKey(BpfHelper.MapLookup, map, key);
+
+    private void CallWithKey(BpfHelper helper, int map, int key)
     {
         _b.LoadMap(R1, map);
         _b.Move(R2, Frame);
         _b.Alu(BpfArithmetic.Add, R2, key);
-        _b.Call(BpfHelper.MapLookup);
+        _b.Call(helper);
     }
 
     private void Update(int map, int key, int value)
@@ -120,6 +122,8 @@ internal sealed partial class SocketProgram
         _b.JumpIf(BpfCondition.NotEqual, R1, R9, other);
         CopyAddress(R7, SocketBinding.VipAt);
         _b.Load(BpfSize.Half, R1, R7, SocketBinding.VipPortAt);
+        // See SuspendBindingTo.
+        _b.JumpIf(BpfCondition.Equal, R1, 0, other);
         _b.Store(BpfSize.Half, Frame, RealPort, R1);
         WriteDestination();
         _b.Jump(_pass);

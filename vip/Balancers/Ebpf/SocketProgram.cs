@@ -65,12 +65,12 @@ internal sealed partial class SocketProgram(SocketMapFds maps, bool six)
     {
         var p = new SocketProgram(maps, six);
         var b = p._b;
-        BpfLabel slow = new("slow"), chosen = new("chosen"),
+        BpfLabel slow = new("slow"), chosen = new("chosen"), direct = new("direct"),
             remembered = new("remembered"), rewrite = new("rewrite"), fill = new("fill"), stale = new("stale");
         p.Begin();
         p.FindNetns(p._pass);
         p.ReadDestination();
-        p.FindFrontend(p._pass, VipPort.Udp);
+        p.FindFrontend(direct, VipPort.Udp);
         p.LeaveSocketsConnectedToVip();
         p.ReadClock();
 
@@ -118,6 +118,8 @@ internal sealed partial class SocketProgram(SocketMapFds maps, bool six)
         b.Load(BpfSize.Word, R1, R8, SocketBinding.GenerationAt);
         b.JumpIf(BpfCondition.Equal, R1, 0, fill);
         p.CheckBinding(R8, SocketBinding.BackendAt, SocketBinding.GenerationAt, SocketBinding.LastAt, fill, portAt: null);
+        b.Load(BpfSize.Half, R7, Frame, RealPort);
+        p.SuspendBindingTo(Real, R7);
         b.Jump(rewrite);
         b.Mark(fill);
         p.FillBinding(flags: 0);
@@ -129,6 +131,10 @@ internal sealed partial class SocketProgram(SocketMapFds maps, bool six)
         b.AtomicAdd(BpfSize.Double, R0, BackendCounters.DatagramsAt, R1);
         b.Mark(remembered);
         p.WriteDestination();
+        b.Jump(p._pass);
+
+        b.Mark(direct);
+        p.ForgetVipOfDestination();
         return p.End();
     }
 
