@@ -76,6 +76,32 @@ public sealed class LifeTests : IDisposable
     }
 
     [Fact]
+    public void ProgramsAreReusedForTheNextServiceAndUnloadedWithTheLastNetwork()
+    {
+        Start((2, 1));
+        _world.Serve(0, 3);
+        var program = OwnProgram();
+        using var datagrams = _world.Client(0, 1, SocketType.Dgram);
+        Assert.StartsWith("0.2 ", SocketWorld.AskFrom(datagrams, SocketWorld.Vip4).Answer);
+
+        _world.Apply(_world.Network(0));
+        Assert.DoesNotContain(_world.Node, BpfFileSystem.List(EbpfBalancer.PinRoot));
+        Assert.DoesNotContain(program, Programs());
+        Assert.Empty(_world.Balancer.Observe(_world.Config(_world.Network(0))).Changes);
+        Assert.Empty(_world.Balancer.Apply(_world.Config(_world.Network(0))).Changes);
+
+        _world.Apply(_world.Network(0, SocketWorld.Service((3, 1))));
+        Assert.Equal(program, OwnProgram());
+        Assert.StartsWith("0.3 ", SocketWorld.AskFrom(datagrams, SocketWorld.Vip4).Answer);
+        using (var stream = _world.Connect(0, 1, SocketType.Stream, SocketWorld.Vip6))
+            Assert.StartsWith("0.3 ", SocketWorld.Ask(stream));
+
+        _world.Apply(_world.Network(0));
+        _world.Apply();
+        Harness.Wait.Until("the program is unloaded", () => Record.Exception(() => BpfProgram.Open(program).Dispose()) is not null);
+    }
+
+    [Fact]
     public void SixtyConnectionsLiveThroughAnAdditionAndADrain()
     {
         Start((2, 1), (3, 1));

@@ -74,7 +74,10 @@ public sealed class EbpfBalancer : IBalancer
         var networks = config.Networks.Where(network => network.Services.Count > 0).ToArray();
         try
         {
-            return Apply(networks, config.Networks);
+            var report = IsIdle && networks.Length == 0 ? BalancerReport.Nothing : Apply(networks, config.Networks);
+            if (IsIdle && config.Networks.Count == 0)
+                Close();
+            return report;
         }
         catch
         {
@@ -118,6 +121,12 @@ public sealed class EbpfBalancer : IBalancer
     /// <summary>Closes what this process holds. The pins, and with them the VIPs, stay.</summary>
     public void Dispose() => Close();
 
+    /// <summary>
+    /// The last service has gone, and nothing is attached or pinned. Programs and maps stay loaded while the node has a network, because
+    /// loading them again would delay the next service's first container by about 20 ms.
+    /// </summary>
+    private bool IsIdle => _tables is not null && !_attached;
+
     private DateTimeOffset? NextDue => _time.GetUtcNow() + _tables?.NextDue;
 
     private static VipNetwork[] Served(SocketServices tables, IReadOnlyList<VipNetwork> all) =>
@@ -141,9 +150,9 @@ public sealed class EbpfBalancer : IBalancer
             Install(_tables.Maps);
             _attached = true;
         }
-        var arrived = isFirst ? [.. wanted] : Changed(wanted);
-        LearnNetns(wanted, changes);
-        CatchUp([.. arrived.Select(entry => _paths[entry.Key])], changes);
+        var changed = Changed(wanted);
+        LearnNetns(changed, changes);
+        CatchUp(isFirst ? [.. _paths.Values] : [.. changed.Select(entry => _paths[entry.Key])], changes);
         Reap(all, changes, errors);
         // Last, so that no change waits for it.
         if (_time.GetElapsedTime(_auditedAt) >= AuditAfter)
@@ -153,8 +162,8 @@ public sealed class EbpfBalancer : IBalancer
         }
         if (_tables.Empty)
         {
-            Remove();
-            changes.Add(Change("all", "BPF programs and maps removed"));
+            Detach();
+            changes.Add(Change("all", "BPF programs detached and their pins removed"));
         }
         return new BalancerReport { Changes = changes, Errors = errors, NextDue = NextDue };
     }
@@ -207,7 +216,7 @@ public sealed class EbpfBalancer : IBalancer
     {
         BpfFileSystem.CreateDirectory(_directory);
         maps.Pin(_directory);
-        _hooks.Install(maps.Fds, _cgroup, _directory);
+        _hooks.Install(maps, _cgroup, _directory);
     }
 
     private void Audit(List<VipChange> changes, bool write)
@@ -275,9 +284,8 @@ public sealed class EbpfBalancer : IBalancer
         changes.Add(Change("all", $"{gone.Length} containers removed from the BPF maps"));
     }
 
-    private void LearnNetns(Dictionary<ulong, NetnsNetworks> wanted, List<VipChange> changes)
+    private void LearnNetns(KeyValuePair<ulong, NetnsNetworks>[] changed, List<VipChange> changes)
     {
-        var changed = Changed(wanted);
         if (changed.Length == 0)
             return;
         _tables!.Maps.Netns.SetAll<ulong, NetnsNetworks>(changed.Select(entry => entry.Key).ToArray(),
@@ -361,10 +369,10 @@ public sealed class EbpfBalancer : IBalancer
                 failure => Error("all", failure.Error.Message, failure.Path, gone: !NetworkNamespace.Exists(failure.Path))));
     }
 
-    private void Remove()
+    private void Detach()
     {
         _hooks.Remove();
-        Close();
+        _attached = false;
         BpfFileSystem.RemoveDirectory(_directory);
     }
 

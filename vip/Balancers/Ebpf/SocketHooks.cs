@@ -30,6 +30,10 @@ internal sealed class SocketHooks : IDisposable
 
     private readonly Dictionary<string, BpfLink> _links = [];
 
+    // Verifying the programs takes most of an installation, so they stay loaded until the maps are replaced.
+    private readonly Dictionary<string, BpfProgram> _loaded = [];
+    private SocketMaps? _loadedFor;
+
     /// <summary>Pins of one daemon's links.</summary>
     internal static int Count => Programs.Length;
 
@@ -37,13 +41,17 @@ internal sealed class SocketHooks : IDisposable
     /// <param name="directory">Where the links are pinned; null: they end with this object.</param>
     /// <returns>The hooks that had no program of ours.</returns>
     /// <exception cref="KernelException">The kernel refused; what is attached stays and is used by the next call.</exception>
-    internal IReadOnlyList<string> Install(SocketMapFds maps, string cgroup, string? directory)
+    internal IReadOnlyList<string> Install(SocketMaps maps, string cgroup, string? directory)
     {
+        if (maps != _loadedFor)
+            Unload();
+        _loadedFor = maps;
         var attached = new List<string>();
         var cgroupId = BpfCgroup.Id(cgroup);
         foreach (var (name, type, hook, code) in Programs)
         {
-            using var program = BpfProgram.Load(type, "on_" + name, code(maps), hook);
+            if (!_loaded.TryGetValue(name, out var program))
+                _loaded[name] = program = BpfProgram.Load(type, "on_" + name, code(maps.Fds), hook);
             var pin = directory is null ? null : $"{directory}/{PinPrefix}{name}";
             if (!_links.TryGetValue(name, out var link) && pin is not null)
                 link = BpfFileSystem.OpenLink(pin);
@@ -86,5 +94,13 @@ internal sealed class SocketHooks : IDisposable
         foreach (var link in _links.Values)
             link.Dispose();
         _links.Clear();
+        Unload();
+    }
+
+    private void Unload()
+    {
+        foreach (var program in _loaded.Values)
+            program.Dispose();
+        _loaded.Clear();
     }
 }

@@ -45,7 +45,7 @@ internal static class SocketProbe
     {
         using var maps = SocketMaps.Create(SocketCapacity.Least);
         using var hooks = new SocketHooks();
-        hooks.Install(maps.Fds, cgroup, directory: null);
+        hooks.Install(maps, cgroup, directory: null);
         try
         {
             SocketError answer = default;
