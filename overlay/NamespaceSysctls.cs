@@ -28,6 +28,9 @@ internal static class NamespaceSysctls
         ("net/ipv4/conf/all/arp_announce", "2"),
         ("net/ipv4/conf/all/send_redirects", "0"),
         ("net/ipv4/conf/default/send_redirects", "0"),
+        // UDP to a port that a service lacks is refused here, by default once a second for each client. icmp_msgs_per_sec still applies.
+        ("net/ipv4/icmp_ratelimit", "0"),
+        ("net/ipv6/icmp/ratelimit", "0"),
     ];
 
     /// <summary>Connections with one half closed last as long as others.</summary>

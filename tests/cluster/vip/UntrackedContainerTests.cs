@@ -72,8 +72,67 @@ public sealed class UntrackedContainerTests : IDisposable
             Assert.Equal(["172.31.0.2", "fd31::2"], BothFamilies.Select(web => _lab.Ask(inner, web, udp, timeoutMs: 20_000)[1])));
 
         Commands.AsRootIn(_client.Netns, "ip", "link", "delete", "down0").Succeeded();
-        Wait.Until("forwarding alone needs no rules", () => !Ruleset().Contains(Vip4));
+        Resync();
+        Assert.Contains(Vip4, Ruleset());
+
+        Commands.AsRootIn(_client.Netns, "sysctl", "-w", "net.ipv4.ip_forward=0", "net.ipv6.conf.all.forwarding=0").Succeeded();
+        Wait.Until("the former router has no rules", () => !Ruleset().Contains(Vip4));
     }
+
+    [Fact]
+    public void Forwarding_on_a_single_link_needs_no_rules()
+    {
+        Commands.AsRootIn(_client.Netns, "sysctl", "-w", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1").Succeeded();
+        Resync();
+
+        Assert.False(HasBalancerTable(_client));
+    }
+
+    [Fact]
+    public void A_container_that_routes_between_two_networks_gives_its_clients_the_service()
+    {
+        var (near4, near6) = (_client.Address, _client.Address6);
+        _lab.Do("network create --subnet 10.66.0.0/24 --subnet6 fd00:66::/64 far");
+        Commands.AsRootIn(_client.Netns, "sysctl", "-w", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1").Succeeded();
+        _client.Attach("far");
+        var behind = _lab.Cluster.Attach("behind", _lab.Two, "far");
+        Commands.AsRootIn(behind.Netns, "sh", "-ec",
+            $"ip route add 10.65.0.0/24 via {_client.Address}; ip route add fd00:65::/64 via {_client.Address6}").Succeeded();
+        Commands.AsRootIn(_backend.Netns, "sh", "-ec",
+            $"ip route add 10.66.0.0/24 via {near4}; ip route add fd00:66::/64 via {near6}").Succeeded();
+
+        Assert.Contains(Vip6, Ruleset());
+        Assert.All([false, true], udp => Assert.Equal([behind.Address, behind.Address6],
+            BothFamilies.Select(web => _lab.Ask(behind.Netns, web, udp, timeoutMs: 20_000)[1])));
+    }
+
+    [Fact]
+    public void Trace_reads_the_table_of_a_router()
+    {
+        _lab.Nest(_client);
+        Wait.Until("the router has the service", () => Ruleset().Contains(Vip4));
+        var table = Commands.AsRootIn(_client.Netns, "nft", "list", "tables", "ip").Lines.Single().Split(' ')[^1];
+        _lab.Two.Configure("agent.resync: 1h");
+        _lab.Two.Stop();
+        _lab.Two.Start();
+        Wait.Until("the daemon has applied the service", () => _lab.Two.CliJson("status")["services"]!.AsArray().Count > 0);
+
+        Commands.AsRootIn(_client.Netns, "nft", "flush", "map", "ip", table, "servers").Succeeded();
+
+        Assert.Contains($"backend {_backend.Address} is missing", _lab.Two.TryCli("trace", "client", Web).Output);
+    }
+
+    [Fact]
+    public void Every_datagram_to_a_port_that_the_service_lacks_is_refused() => Assert.All([$"{Vip4}:81", $"[{Vip6}]:81"], closed =>
+    {
+        for (var attempt = 0; attempt < 20; attempt++)
+        {
+            var socket = _lab.Open(_client.Netns, closed, udp: true);
+            socket.ReceiveTimeout = 5000;
+            socket.Send("?"u8);
+            Assert.Equal(SocketError.ConnectionRefused, Assert.Throws<SocketException>(() => socket.Receive(new byte[1])).SocketErrorCode);
+        }
+    });
 
     [Theory]
     [InlineData(false)]
@@ -219,6 +278,12 @@ public sealed class UntrackedContainerTests : IDisposable
         }).ToList();
 
         Assert.Equal(addresses, Enumerable.Range(0, 7).Select(n => _lab.Ask(_client.Netns, $"10.66.{n}.200:80")[1]));
+    }
+
+    private void Resync()
+    {
+        var revision = (long)_lab.Cluster.AddContainer("later", _lab.Two).Attach("app")["revision"]!;
+        Wait.Until("the node has read the kernel", () => (long)_lab.Two.CliJson("status")["comparedRevision"]! >= revision);
     }
 
     private string Ruleset() => Commands.AsRootIn(_client.Netns, "nft", "list", "ruleset").Succeeded().Output;

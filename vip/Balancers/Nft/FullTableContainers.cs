@@ -10,8 +10,8 @@ namespace OverlayNet.Vip.Balancers.Nft;
 /// </summary>
 internal sealed class FullTableContainers
 {
-    // By path: the links of a container that forwards, as of its network's last comparison with the kernel.
-    private Dictionary<string, (int Networks, int Links)> _known = [];
+    // By path, as of the last resync of the container's networks.
+    private Dictionary<string, (int Networks, bool IsRouter)> _known = [];
 
     /// <param name="aliases">For a namespace with several paths, the one that stands for it.</param>
     /// <returns>The paths of their namespaces.</returns>
@@ -28,12 +28,11 @@ internal sealed class FullTableContainers
         foreach (var networks in containers)
         {
             var (path, count) = (networks.Key, networks.Count());
-            var links = before.TryGetValue(path, out var known) && known.Networks == count && !networks.Any(config.Compares)
-                ? known.Links
-                : CountForwardingLinks(path);
-            _known[path] = (count, links);
-            // Namespaces inherit the host's forwarding setting, so only a link that is not ours shows a router.
-            if (links > count || networks.Count(UsesEbpf) > SocketTables.MaxNetworks)
+            var isRouter = before.TryGetValue(path, out var known) && known.Networks == count && !networks.Any(config.Compares)
+                ? known.IsRouter
+                : IsRouter(path, known.IsRouter);
+            _known[path] = (count, isRouter);
+            if (isRouter || networks.Count(UsesEbpf) > SocketTables.MaxNetworks)
                 found.Add(path);
         }
         return found;
@@ -41,7 +40,9 @@ internal sealed class FullTableContainers
 
     private static bool UsesEbpf(VipNetwork network) => network.ContainerServices is not null;
 
-    private static int CountForwardingLinks(string path)
+    /// <summary>Namespaces inherit the host's forwarding setting, but it takes two links to route. Both may be ours.</summary>
+    /// <param name="wasRouter">It then stays one while a link is missing, as when a VPN reconnects.</param>
+    private static bool IsRouter(string path, bool wasRouter)
     {
         const int loopback = 1;
         try
@@ -49,13 +50,12 @@ internal sealed class FullTableContainers
             using var netns = NetworkNamespace.Open(path);
             using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
             return new RouteNetconf(socket).Forwarding().Exists(setting => setting.Value != 0)
-                ? new RouteLinks(socket).Dump().Count(link => link is { IsUp: true, Index: not loopback })
-                : 0;
+                && (wasRouter || new RouteLinks(socket).Dump().Count(link => link is { IsUp: true, Index: not loopback }) > 1);
         }
         catch (KernelException)
         {
             // Writing its tables fails too, and reports why.
-            return 0;
+            return false;
         }
     }
 }

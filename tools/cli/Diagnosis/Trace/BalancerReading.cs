@@ -39,14 +39,15 @@ internal sealed record BalancerReading(string Table, bool Known, IReadOnlyDictio
     public static BalancerReading Of(NetworkNamespace client, NetworkNamespace around, Network network, TraceDestination destination,
         string? path)
     {
-        if (path is not null)
-            return IsIpvs(path) ? OfIpvs(around, destination) : Of(IsInClients(path) ? client : around, network, destination.Address);
-        return Of(client, network, destination.Address) is { Known: true } own ? own
-            : OfIpvs(around, destination) is { Known: true } ipvs ? ipvs
+        if (path is not null && IsIpvs(path))
+            return OfIpvs(around, destination);
+        var own = Of(client, network, destination.Address);
+        return own.Known || IsInClients(path) ? own
+            : path is null && OfIpvs(around, destination) is { Known: true } ipvs ? ipvs
             : Of(around, network, destination.Address);
     }
 
-    /// <summary>Behind eBPF, the nft balancer has its table only in the network's namespace.</summary>
+    /// <summary>Behind eBPF, the nft balancer has its table only in the network's namespace and in routers.</summary>
     public static bool IsInClients(string? path) => path == "nft";
 
     public static bool IsIpvs(string path) => path.Split('+').Contains("ipvs");
