@@ -35,6 +35,8 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     /// <summary>How often <see cref="Silent"/> has to be asked.</summary>
     public TimeSpan LookEvery => timeout / 30;
 
+    private TimeSpan CurrentTimeout => AreManyReconnecting(timeout) ? timeout * MaxTimeoutsInWave : timeout;
+
     public void Heard(HeartbeatRequest heartbeat)
     {
         CountReturn(Silence(heartbeat.NodeId));
@@ -119,11 +121,8 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
 
     /// <summary>Whether a node has been silent for so long, or for the whole time-out where that is shorter, since this manager
     /// listens.</summary>
-    public bool IsSilent(string nodeId, int seconds)
-    {
-        var period = TimeSpan.FromSeconds(Math.Min(seconds, timeout.TotalSeconds));
-        return Silence(nodeId) >= period;
-    }
+    public bool IsSilent(string nodeId, int seconds) =>
+        Silence(nodeId) >= (seconds < timeout.TotalSeconds ? TimeSpan.FromSeconds(seconds) : CurrentTimeout);
 
     /// <summary>The nodes whose time is over, with their silence.</summary>
     public List<(Node Node, TimeSpan Silence)> Silent(IEnumerable<Node> nodes)
@@ -133,7 +132,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
             _listeningSince = now;
         _lastLook = now;
         var silent = new List<(Node, TimeSpan)>();
-        var limit = AreManyReconnecting(timeout) ? timeout * MaxTimeoutsInWave : timeout;
+        var limit = CurrentTimeout;
         foreach (var node in nodes)
         {
             var silence = Silence(node.Id);

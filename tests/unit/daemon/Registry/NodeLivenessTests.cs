@@ -35,6 +35,7 @@ public sealed class NodeLivenessTests
 
         while (liveness.Silent(Nodes).Count == 0)
         {
+            Assert.False(liveness.IsSilent(Nodes.First().Id, seconds: 600));
             _time.Advance(TimeSpan.FromSeconds(1));
             foreach (var id in Enumerable.Range(0, ++elapsed <= seconds ? perSecond : 0).Select(i => $"{elapsed}-{i}"))
             {
@@ -46,6 +47,7 @@ public sealed class NodeLivenessTests
         }
 
         Assert.Equal(expected, elapsed);
+        Assert.True(liveness.IsSilent(Nodes.First().Id, seconds: 600));
     }
 
     [Fact]
