@@ -9,8 +9,10 @@ namespace OverlayNet.Contracts;
 /// <remarks>
 /// Properties with an initial value have <c>set</c>, not <c>init</c>: the source generator assigns every <c>init</c> property, so
 /// that a field absent from the text (a person's, or an older peer's) would become null or 0 instead of its initial value.
+/// Only metadata is generated, because the serializer does not use generated writers when the options have converters.
 /// </remarks>
 [JsonSourceGenerationOptions(
+    GenerationMode = JsonSourceGenerationMode.Metadata,
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     UnmappedMemberHandling = JsonUnmappedMemberHandling.Skip,
