@@ -48,7 +48,9 @@ internal static class Program
         using var onInterrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Interrupt);
         using var onTerminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Interrupt);
         using var onHangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Interrupt);
-        scheduler.Run(jobs, jobs.Exists(job => job.Kind != Test.Unit) ? ["tools/build", "--strict"] : null, interrupted.Token);
+        // The native compiler mostly uses one processor. If the unit tests slowed it down, it would run alone at the end.
+        string[] build = ["nice", "-n", "-3", "tools/build", "--strict"];
+        scheduler.Run(jobs, jobs.Exists(job => job.Kind != Test.Unit) ? build : null, interrupted.Token);
         if (mode == "soak")
             File.WriteAllLines(Path.Combine(directory, "soak.md"), SoakReport.Lines(reporter.Results));
         reporter.Summary([("packages", packages), ("compiling", compiling), .. scheduler.Phases], directory);
