@@ -241,7 +241,7 @@ internal sealed partial class Attachments(
         try
         {
             using var netns = NetworkNamespace.Open(path);
-            if (IsSame(netns, "/proc/self/ns/net") || IsSame(netns, "/proc/1/ns/net"))
+            if (NamespaceKey.AreSame(path, "/proc/self/ns/net") || NamespaceKey.AreSame(path, "/proc/1/ns/net"))
                 throw Refuse.Invalid("netns-is-hosts", "netns", path,
                     "this is the host's network namespace, which cannot be attached to an overlay network",
                     "start the program in its own namespace ('overlaynet run --network NETWORK -- PROGRAM', or 'ip netns add NAME' and " +
@@ -251,20 +251,6 @@ internal sealed partial class Attachments(
         catch (KernelException e)
         {
             throw Refuse.Invalid("netns-invalid", "netns", path, $"this is not a network namespace: {e.Detail ?? e.Message}", remedy);
-        }
-    }
-
-    private static bool IsSame(NetworkNamespace netns, string path)
-    {
-        try
-        {
-            using var other = NetworkNamespace.Open(path);
-            return NamespaceIdentity.Of(other) == NamespaceIdentity.Of(netns);
-        }
-        catch (KernelException)
-        {
-            // Hidden from this daemon, which then cannot be told to attach it either.
-            return false;
         }
     }
 

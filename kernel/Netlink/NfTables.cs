@@ -78,6 +78,22 @@ public sealed class NfTables(NetlinkSocket socket) : IDisposable
         return [.. socket.Dump(ref writer, NfTablesParser.Chain, $"list chains of {table}").Where(chain => chain.Table == table)];
     }
 
+    public bool HasChain(NfTable table, string chain)
+    {
+        var writer = new NetlinkMessageWriter(stackalloc byte[640]);
+        Begin(ref writer, NfTablesType.GetChain, table.Family);
+        writer.String(NfTablesType.ChainTable, table.Name);
+        writer.String(NfTablesType.ChainName, chain);
+        try
+        {
+            return socket.Get(ref writer, static (in NetlinkMessage _) => true, $"get chain {chain} of {table}");
+        }
+        catch (NetlinkException e) when (e.Errno == Libc.ENOENT)
+        {
+            return false;
+        }
+    }
+
     /// <param name="chain">Null: of all chains.</param>
     public List<NfRuleInfo> Rules(NfTable table, string? chain = null)
     {

@@ -63,13 +63,16 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
     /// <summary>Deletes a chain with its rules, if it is there.</summary>
     public static void RemoveChain(NfTables kernel, NfTable table, string chain)
     {
+        // The kernel waits for an RCU grace period, about 10 ms, when it aborts a transaction.
+        if (!kernel.HasChain(table, chain))
+            return;
         try
         {
             Send(kernel, 0, (ref batch) => batch.DeleteChain(table, chain));
         }
         catch (NetlinkException e) when (e.Errno == Libc.ENOENT)
         {
-            // Not there.
+            // It has just gone with its device.
         }
     }
 

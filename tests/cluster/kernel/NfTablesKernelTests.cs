@@ -25,6 +25,19 @@ public sealed class NfTablesKernelTests : IDisposable
     }
 
     [Fact]
+    public void A_chain_is_found_by_name_until_it_is_removed()
+    {
+        Assert.False(_nft.HasChain(Table, "port"));
+        new OwnedTable(Table).With(new NfChain("port")).With(new NfChain("other")).Replace(_nft);
+        Assert.True(_nft.HasChain(Table, "port"));
+
+        OwnedTable.RemoveChain(_nft, Table, "port");
+
+        Assert.False(_nft.HasChain(Table, "port"));
+        Assert.Equal("other", Assert.Single(_nft.Chains(Table)).Chain.Name);
+    }
+
+    [Fact]
     public void Nft_lists_what_we_wrote_as_a_person_would_have_written_it()
     {
         var batch = new NfTablesBatch();
