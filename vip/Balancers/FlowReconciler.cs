@@ -21,11 +21,11 @@ public sealed class FlowReconciler(string name, TimeProvider time, Func<string, 
     {
         var now = time.GetUtcNow();
         var failed = rules.Errors.Select(error => error.Where).ToHashSet();
-        var repaired = rules.Changes.Where(change => change.Mended).Select(change => change.Where).ToHashSet();
+        var written = rules.Changes.ToLookup(change => change.Where);
         var present = config.Networks.Select(network => network.Id).ToHashSet();
         foreach (var id in _networks.Keys.Where(id => !present.Contains(id)).ToList())
             _networks.Remove(id);
-        var sweeps = config.Networks.SelectMany(network => Plan(config, network, repaired, now)).ToList();
+        var sweeps = config.Networks.SelectMany(network => Plan(config, network, written, now)).ToList();
         var (changes, errors) = (new List<VipChange>(), new List<VipError>());
         if (sweeps.Count > 0)
         {
@@ -44,7 +44,7 @@ public sealed class FlowReconciler(string name, TimeProvider time, Func<string, 
         return new BalancerReport { Changes = changes, Errors = errors, NextDue = _networks.Values.Min(network => network.Rules.NextDue) };
     }
 
-    private IEnumerable<Sweep> Plan(VipConfig config, VipNetwork network, HashSet<string> repaired, DateTimeOffset now)
+    private IEnumerable<Sweep> Plan(VipConfig config, VipNetwork network, ILookup<string, VipChange> written, DateTimeOffset now)
     {
         if (!_networks.TryGetValue(network.Id, out var tracked))
             _networks[network.Id] = tracked = new Tracked(new FlowRules(network)) { ResyncAt = now + ResyncInterval };
@@ -56,9 +56,13 @@ public sealed class FlowReconciler(string name, TimeProvider time, Func<string, 
         // A service with a VIP that nftables does not serve is IPVS's, which has rules of its own in the containers.
         var usesIpvs = scope > FlowScope.Network && network.OtherServices.Any(service => service.Addresses.Count > 0);
         List<Sweep> all = [new(tracked, null, scope), .. network.Entrance is null ? network.Tasks.Select(InContainer) : []];
-        tracked.Read.IntersectWith(all.Where(sweep => !repaired.Contains(sweep.Path)).Select(sweep => sweep.Id));
+        tracked.Read.IntersectWith(all.Where(sweep => !LackedRules(sweep)).Select(sweep => sweep.Id));
         tracked.Translating.IntersectWith(tracked.Read);
         return all.Where(sweep => sweep.Scope != FlowScope.None || sweep.IsFirst);
+
+        // Behind eBPF, a container gets its rules only after it has become a router.
+        bool LackedRules(Sweep sweep) => written[sweep.Path].Any(change =>
+            change.Mended || (change.Balancer == name && sweep.Task is not null && network.ContainerServices is not null));
 
         Sweep InContainer(VipTask task) => new(tracked, task, scope > FlowScope.Network && MayTranslate(task) ? scope : FlowScope.None);
 

@@ -70,13 +70,56 @@ public sealed class UntrackedContainerTests : IDisposable
 
         Assert.All([false, true], udp =>
             Assert.Equal(["172.31.0.2", "fd31::2"], BothFamilies.Select(web => _lab.Ask(inner, web, udp, timeoutMs: 20_000)[1])));
+    }
+
+    [Theory]
+    [InlineData(Web)]
+    [InlineData($"[{Vip6}]:80")]
+    public void A_router_keeps_its_table_without_its_second_link_until_forwarding_is_turned_off(string web)
+    {
+        Assert.Equal("web1", _lab.Ask(_lab.Nest(_client), web, timeoutMs: 20_000)[0]);
+        Wait.Until("the router has the service", () => Ruleset().Contains(Vip4));
 
         Commands.AsRootIn(_client.Netns, "ip", "link", "delete", "down0").Succeeded();
+        _lab.Two.Kill();
+        _lab.Two.Start();
         Resync();
         Assert.Contains(Vip4, Ruleset());
+        Assert.DoesNotContain("desired-state.vip", _lab.Two.TryCli("doctor").Output);
 
         Commands.AsRootIn(_client.Netns, "sysctl", "-w", "net.ipv4.ip_forward=0", "net.ipv6.conf.all.forwarding=0").Succeeded();
         Wait.Until("the former router has no rules", () => !Ruleset().Contains(Vip4));
+    }
+
+    [Fact]
+    public void Flows_that_began_before_a_router_was_noticed_are_deleted_when_it_gets_its_table()
+    {
+        Commands.AsRootIn(_client.Netns, "conntrack", "-I", "-p", "udp", "-s", "172.31.0.2", "-d", Vip4, "--sport", "4000",
+            "--dport", "80", "-t", "300").Succeeded();
+
+        _lab.Nest(_client);
+        Resync();
+
+        Assert.Contains(Vip4, Ruleset());
+        Assert.DoesNotContain("sport=4000 ", Commands.AsRootIn(_client.Netns, "conntrack", "-L", "-p", "udp").Succeeded().Output);
+    }
+
+    /// <summary>Those that this kernel has.</summary>
+    public static TheoryData<string> ForwardingSettings { get; } =
+    [
+        .. ((string[])["net/ipv4/ip_forward", "net/ipv6/conf/all/forwarding", "net/ipv6/conf/all/force_forwarding"])
+            .Where(setting => File.Exists($"/proc/sys/{setting}")),
+    ];
+
+    [Theory]
+    [MemberData(nameof(ForwardingSettings))]
+    public void Each_forwarding_setting_makes_a_router(string setting)
+    {
+        Commands.AsRootIn(_client.Netns, "sh", "-ec", $"sysctl -w net.ipv4.ip_forward=0 {setting}=1; ip link add down0 up type veth")
+            .Succeeded();
+        Resync();
+
+        Assert.Contains(Vip6, Ruleset());
     }
 
     [Fact]

@@ -30,7 +30,7 @@ internal sealed class FullTableContainers
             var (path, count) = (networks.Key, networks.Count());
             var isRouter = before.TryGetValue(path, out var known) && known.Networks == count && !networks.Any(config.Compares)
                 ? known.IsRouter
-                : IsRouter(path, known.IsRouter);
+                : IsRouter(path);
             _known[path] = (count, isRouter);
             if (isRouter || networks.Count(UsesEbpf) > SocketTables.MaxNetworks)
                 found.Add(path);
@@ -40,17 +40,22 @@ internal sealed class FullTableContainers
 
     private static bool UsesEbpf(VipNetwork network) => network.ContainerServices is not null;
 
-    /// <summary>Namespaces inherit the host's forwarding setting, but it takes two links to route. Both may be ours.</summary>
-    /// <param name="wasRouter">It then stays one while a link is missing, as when a VPN reconnects.</param>
-    private static bool IsRouter(string path, bool wasRouter)
+    /// <summary>
+    /// Namespaces inherit the host's forwarding setting, so it also takes two links, which may both be ours. A container that has
+    /// forwarded packets stays a router while a link is missing, as when a VPN reconnects.
+    /// </summary>
+    private static bool IsRouter(string path)
     {
         const int loopback = 1;
         try
         {
             using var netns = NetworkNamespace.Open(path);
             using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
-            return new RouteNetconf(socket).Forwarding().Exists(setting => setting.Value != 0)
-                && (wasRouter || new RouteLinks(socket).Dump().Count(link => link is { IsUp: true, Index: not loopback }) > 1);
+            var links = new RouteLinks(socket).Dump().FindAll(link => link is { IsUp: true, Index: not loopback });
+            // The dump leaves out force_forwarding (Linux 6.17).
+            var mayForward = new RouteNetconf(socket).Forwarding().Exists(setting => setting.Value != 0)
+                || netns.Run(() => links.Exists(link => Sysctl.Read($"net/ipv6/conf/{link.Name}/force_forwarding") == "1"));
+            return mayForward && (links.Count > 1 || netns.Run(IpStatistics.HasForwarded));
         }
         catch (KernelException)
         {
