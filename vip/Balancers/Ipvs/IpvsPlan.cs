@@ -61,8 +61,9 @@ internal sealed record IpvsPlan(
     internal IpvsPlan WithRetired(VipNetwork network, IEnumerable<DirectorService> unplanned)
     {
         // IPVS sees only the client's packets. After the client's FIN a connection is inactive, although the server may still send.
-        var busy = unplanned.Where(there => there.Service.Key.Protocol != VipPort.Udp && there.Destinations.Any(one => one.Connections > 0))
-            .ToList();
+        // A node without containers has no such client left.
+        var busy = unplanned.Where(there => there.Service.Key.Protocol != VipPort.Udp
+            && there.Destinations.Any(state => (network.IngressOnly ? state.ActiveConnections : state.Connections) > 0)).ToList();
         if (busy.Count == 0)
             return this;
         var (services, addresses) = (Services.ToDictionary(), Addresses.ToHashSet());
