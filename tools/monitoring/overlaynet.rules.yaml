@@ -27,7 +27,8 @@ groups:
           summary: '{{ $labels.instance }} failed to configure {{ $value }} network objects in the kernel.'
           runbook_url: docs/runbooks/apply-errors.md
       - alert: OverlayNetManagersUnreachable
-        expr: 'overlaynet_registry_contact_age_seconds > 15'
+        # A daemon that has had no contact since its start exposes no contact age.
+        expr: 'overlaynet_registry_contact_age_seconds > 15 or (time() - process_start_time_seconds and overlaynet_registry_synced unless overlaynet_registry_contact_age_seconds)'
         for: 30s
         labels: {severity: critical}
         annotations:

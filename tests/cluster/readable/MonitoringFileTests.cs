@@ -83,9 +83,8 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
     [InlineData("", "node_heartbeat_age_seconds 99", "node_health{state='ok'} 1", "health_stale 0")]
     [InlineData("", "vip_alarms_total 1")]
     [InlineData("Degraded", "service_health{state='unknown'} 1")]
-    public void Alerts_follow_the_current_health_summary_and_work_without_one(string alert, params string[] samples) => AssertFiring(
-        samples.Select(sample => sample.Split(' ')).Select(words => $"{{series: \"overlaynet_{words[0]}\", values: '{words[1]}+0x60'}}"),
-        "alertname", $"OverlayNet{alert}", alert == "" ? 0 : 1);
+    public void Alerts_follow_the_current_health_summary_and_work_without_one(string alert, params string[] samples) =>
+        AssertFiring(Constant(samples), "alertname", $"OverlayNet{alert}", alert == "" ? 0 : 1);
 
     [Theory]
     [InlineData("1 2 3 4", 1)]
@@ -95,9 +94,22 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
             $"{{series: overlaynet_service_health_since_timestamp_seconds, values: '_x56 {since} stale'}}"],
         "alertname", "OverlayNetServiceDown", count);
 
+    [Theory]
+    [InlineData(1, "registry_synced 1")]
+    [InlineData(1, "registry_synced 0")]
+    [InlineData(1, "registry_synced 1", "registry_contact_age_seconds 99")]
+    [InlineData(0, "registry_synced 1", "registry_contact_age_seconds 1")]
+    [InlineData(0)]
+    public void A_node_without_managers_raises_an_alert_also_if_it_started_without_them(int count, params string[] samples) => AssertFiring(
+        [.. Constant(samples), "{series: process_start_time_seconds, values: '0+0x60'}"],
+        "alertname", "OverlayNetManagersUnreachable", count);
+
     [Fact]
     public void A_floating_VIPs_first_alarm_raises_an_alert() =>
         AssertFiring(["{series: overlaynet_vip_alarms_total, values: '_x57 1+0x3'}"], "alertname", "OverlayNetVipAlarm", 1);
+
+    private static IEnumerable<string> Constant(string[] samples) =>
+        samples.Select(sample => sample.Split(' ')).Select(words => $"{{series: \"overlaynet_{words[0]}\", values: '{words[1]}+0x60'}}");
 
     private void AssertAlerts(int count, params (string Metric, int Healthy, int Failing)[] series)
     {
