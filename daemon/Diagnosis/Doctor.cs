@@ -197,7 +197,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             Object = string.Join(", ", inherited),
             Message = "IP forwarding is on for all traffic, so this host may route between its interfaces for anyone",
             Evidence = "forwarding was on before OverlayNet was upgraded; the earlier release or another program turned it on",
-            Remedy = "set firewall.inheritedForwarding in overlaynetd.yaml and restart overlaynetd: 'keep' if this host is a router or " +
+            Remedy = "set firewall.inheritedForwarding in overlaynetd.yaml and reload overlaynetd: 'keep' if this host is a router or " +
                 "runs Docker, podman or libvirt; otherwise 'restrict'",
         };
     }

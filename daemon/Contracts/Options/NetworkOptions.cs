@@ -44,7 +44,7 @@ public static class NetworkOptions
             Use = OptionUse.CreateOnly,
             ValueName = "BYTES",
             Range = (576, 65485),
-            Default = "the host network's MTU minus the VXLAN (and WireGuard) overhead",
+            Default = "the smallest MTU of the nodes' networks, minus the VXLAN (and WireGuard) overhead",
         }.Stored((Network network) => network.Mtu, (network, value) => network with { Mtu = value }),
         new SpecOption("--internal", nameof(NetworkCreateRequest.Internal), Switch,
             "Isolate the network from external networks: no default route and no outbound NAT.")
@@ -57,7 +57,7 @@ public static class NetworkOptions
         }.Stored((Network network) => network.Encrypted, (network, value) => network with { Encrypted = value }),
         new SpecOption("--allow-overlap", nameof(NetworkCreateRequest.AllowOverlap), Switch,
             "Allow the subnet to overlap another overlay network's subnet, or to contain a node's name server that is to run in the " +
-            "network. Overlapping a host route is never allowed.")
+            "network. It does not allow a conflict with a host's routes.")
         { Use = OptionUse.CreateOnly }
             .Stored((Network network) => network.AllowOverlap, (network, value) => network with { AllowOverlap = value }),
         new SpecOption("--label", nameof(NetworkSpec.Labels), Labels, "Label to set.")

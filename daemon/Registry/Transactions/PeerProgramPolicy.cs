@@ -47,7 +47,7 @@ internal static class PeerProgramPolicy
     /// <summary>Most settings of a VIP decide where its programs run or what their arguments are, so none may change.</summary>
     private static string? Problem(Snapshot before, FloatingVip vip) =>
         RunsPrograms(vip) && (!before.Vips.TryGetValue(vip.Id, out var stored) || Json(stored) != Json(vip))
-            ? $"creates or changes floating VIP '{vip.Name}', which has a track script or notify program"
+            ? $"creates or changes floating VIP '{vip.Name}', which runs a track, notify or takeover program"
             : null;
 
     /// <summary>Labels select the nodes of a floating VIP, and each of those runs its programs.</summary>
@@ -58,7 +58,7 @@ internal static class PeerProgramPolicy
             && (stored is null || vip.PriorityOf(stored) == 0));
         return joined is null
             ? null
-            : $"adds node '{node.Name}' to floating VIP '{joined.Name}', which has a track script or notify program";
+            : $"adds node '{node.Name}' to floating VIP '{joined.Name}', which runs a track, notify or takeover program";
     }
 
     /// <summary>For each service of an endpoint, its own exec check or the one that it inherits.</summary>

@@ -19,7 +19,7 @@ public static class HealthSpecs
             "tcp:5432";
 
     private const string Settings =
-        "use one of these setting names: interval, timeout, failures, successes, hold, ramp, panic, shrink, eject, peers; " +
+        "use one of these setting names: interval, timeout, failures, successes, hold, ramp, panic, shrink, eject, peers, port; " +
             "for http(s) also method, host, header, status, body, verify; for udp also send, expect (see docs/health.md)";
 
     /// <summary>Reads a check, or changes one.</summary>

@@ -21,7 +21,7 @@ internal static class CaptureCommand
                 "/v1/services", shell);
         var endpoint = Objects.ReferenceOption("--endpoint", $"Capture the traffic of this endpoint. {NoTarget}", "/v1/endpoints", shell);
         var network = Objects.ReferenceOption("--network",
-            $"Capture this network's traffic on every local container interface and the VXLAN device. {NoTarget}", "/v1/networks",
+            $"Capture this network's traffic at containers, VXLAN device, uplink and underlay. {NoTarget}", "/v1/networks",
             shell);
         var node = Objects.ReferenceOption("--node",
             $"Capture underlay (host network) traffic to and from this node. {NoTarget}", "/v1/nodes", shell);

@@ -31,7 +31,7 @@ internal static class RecoveryCommands
         var file = new Argument<string>("FILE") { Description = "Backup file written by 'overlaynet backup'." };
         var force = new Option<bool>("--force", "-f")
         {
-            Description = "Restore even if the cluster is working. All changes made since the backup are lost."
+            Description = "Restore even if the cluster is working. --dry-run lists the changes that would be lost."
         };
         var dryRun = new Option<bool>("--dry-run") { Description = "List what the restore would change, and change nothing." };
         var address = Inputs.Address("--address",
