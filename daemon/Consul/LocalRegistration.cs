@@ -79,7 +79,9 @@ internal sealed class CheckDefinition
     public List<string>? BackendCheck { get; init; }
 }
 
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, RespectNullableAnnotations = true,
+[JsonSourceGenerationOptions(
+    GenerationMode = JsonSourceGenerationMode.Metadata,
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, RespectNullableAnnotations = true,
     RespectRequiredConstructorParameters = true, Converters = [typeof(IPAddressConverter)])]
 [JsonSerializable(typeof(LocalRegistration))]
 internal sealed partial class LocalRegistrationJson : JsonSerializerContext;

@@ -213,7 +213,9 @@ public sealed record PeerReport(string Name, string Allow, IReadOnlyList<string>
     PeerSilence? Silence = null, IReadOnlyList<string>? Addresses = null, int? Mtu = null);
 
 /// <summary>Stricter than <see cref="OverlayNetJson"/>, as it reads what strangers send: nothing that is needed may be missing.</summary>
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+[JsonSourceGenerationOptions(
+    GenerationMode = JsonSourceGenerationMode.Metadata,
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, RespectNullableAnnotations = true,
     RespectRequiredConstructorParameters = true, Converters = [typeof(IPAddressConverter)])]
 [JsonSerializable(typeof(PeerExchange))]

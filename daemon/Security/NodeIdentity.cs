@@ -58,6 +58,7 @@ public sealed record Membership
 }
 
 [JsonSourceGenerationOptions(
+    GenerationMode = JsonSourceGenerationMode.Metadata,
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     WriteIndented = true,
     Converters = [typeof(IPAddressConverter), typeof(CamelCaseEnumConverter<NodeRole>)])]

@@ -26,7 +26,9 @@ internal sealed record TakenSettings
     public IPAddress? AdvertiseAddress { get; init; }
 }
 
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+[JsonSourceGenerationOptions(
+    GenerationMode = JsonSourceGenerationMode.Metadata,
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, Converters = [typeof(IPAddressConverter)])]
 [JsonSerializable(typeof(TakenSettings))]
 internal sealed partial class TakenSettingsJson : JsonSerializerContext;

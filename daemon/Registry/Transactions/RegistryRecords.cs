@@ -82,6 +82,7 @@ internal sealed record ConversionRecord(long Incarnation, HistorySummary From, s
 
 /// <summary>What only managers read.</summary>
 [JsonSourceGenerationOptions(
+    GenerationMode = JsonSourceGenerationMode.Metadata,
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     Converters = [typeof(IPAddressConverter)])]
