@@ -8,7 +8,7 @@ import tempfile
 import textwrap
 from pathlib import Path
 
-from .catalog import CHECKS, FLOATING, LIFECYCLE, NEED_DOCKER, NEED_IPVS, NEED_THREE_MANAGERS, OFF_BY_DEFAULT, OFF_BY_PROFILE, OPERATIONS
+from .catalog import CHECKS, FLOATING, LIFECYCLE, NEED_DOCKER, NEED_IPVS, NEED_THREE_MANAGERS, OFF_BY_PROFILE, OPERATIONS
 from .cluster import TREE
 from .generator import runnable
 from .sequence import Recording
@@ -31,8 +31,7 @@ def number(convert, minimum):
 
 
 def _epilog():
-    paragraphs = [f'operations: {", ".join(OPERATIONS)}', f'checks: {", ".join(CHECKS)}',
-                  *(f'off by default: {name}. {bug}' for name, bug in OFF_BY_DEFAULT.items()), EXIT_CODES]
+    paragraphs = [f'operations: {", ".join(OPERATIONS)}', f'checks: {", ".join(CHECKS)}', EXIT_CODES]
     return '\n'.join(textwrap.fill(text, 120, subsequent_indent='  ', break_on_hyphens=False) for text in paragraphs)
 
 
@@ -115,7 +114,7 @@ def _select(options):
         raise ValueError(f'"{min(both)}" is both enabled and disabled')
     recording = options.recording
     options.profiles = list(dict.fromkeys([*(recording.profiles if recording else []), *options.profile]))
-    enabled = {*OPERATIONS, *recording.checks} if recording else known - set(OFF_BY_DEFAULT) - NEED_IPVS
+    enabled = {*OPERATIONS, *recording.checks} if recording else known - NEED_IPVS
     if options.floating_vips and recording:
         raise ValueError('--floating-vips has no effect on recorded steps')
     if not options.floating_vips and not recording:

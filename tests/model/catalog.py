@@ -1,4 +1,4 @@
-"""Every operation and check, and which of them are off by default."""
+"""Every operation and check, and what each needs."""
 from functools import partial
 from typing import NamedTuple
 
@@ -131,8 +131,6 @@ CHECKS = {
     'containers': partial(routing.Reachability, routes_of=routes.container_routes),
     'egress': partial(routing.Reachability, routes_of=routes.egress_routes),
     'vips': partial(routing.Reachability, routes_of=routes.vip_routes),
-    'external-via-second-network':
-        partial(routing.Reachability, routes_of=partial(routes.vip_routes, external_via_second_network=True)),
     'removed-vips': routing.RemovedVips,
     'published-ports': partial(routing.Reachability, routes_of=routes.published_routes),
     'floating-vips': Holders,
@@ -147,11 +145,6 @@ CHECKS = {
     'isolation': isolation.Isolation,
     'not-a-router': isolation.NotARouter,
     'continuity': continuity.HeldConnections,
-}
-
-# Operations and checks that hit a known bug. Whoever fixes the bug deletes its line.
-OFF_BY_DEFAULT = {
-    'external-via-second-network': 'With the nft balancer, a container reaches no external backend of a service on its second network.',
 }
 
 # The host profiles of tools/lib/cluster.sh, and what cannot work on each.

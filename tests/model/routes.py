@@ -70,14 +70,12 @@ def egress_routes(model):
                     yield _direct('egress', container, address, protocol, address, node_address(container.node, family))
 
 
-def vip_routes(model, external_via_second_network=False):
-    """The flag selects the routes to external backends from clients whose default route is on another network, or all others."""
+def vip_routes(model):
     for service in model.services.values():
         served = {(port.target, port.protocol) for port in service.ports}
         clients = [(client.container.namespace, client.container.node, client.addresses)
-                   for client in model.endpoints_on(service.network)
-                   if external_via_second_network == (bool(service.external) and model.uplinks(client.container)[0] is not client)]
-        if not external_via_second_network and model.has_host_access(service.network):
+                   for client in model.endpoints_on(service.network)]
+        if model.has_host_access(service.network):
             clients += [(node_namespace(node), node, {}) for node in model.nodes]
         for namespace, node, sources in clients:
             for family, address in service.addresses.items():

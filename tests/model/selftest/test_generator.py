@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from ..catalog import CHECKS, LIFECYCLE, OFF_BY_DEFAULT, OPERATIONS
+from ..catalog import CHECKS, LIFECYCLE, OPERATIONS
 from ..generator import advance, generate, runnable, with_cleanup
 from ..sequence import CHECK, Recording
 from ..state import Model
@@ -53,6 +53,5 @@ class GeneratorTests(unittest.TestCase):
             recording.save(file.name)
             self.assertEqual(recording, Recording.load(file.name))
 
-    def test_names_in_the_catalog_are_unambiguous_and_known(self):
+    def test_names_in_the_catalog_are_unambiguous(self):
         self.assertFalse(set(OPERATIONS) & set(CHECKS))
-        self.assertLessEqual(set(OFF_BY_DEFAULT), {*OPERATIONS, *CHECKS})
