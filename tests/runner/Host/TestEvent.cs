@@ -44,7 +44,7 @@ public sealed record TestMethod
     /// <summary>Number of test cases.</summary>
     public int Cases { get; init; } = 1;
 
-    /// <summary>Name of the collection whose fixture it shares with other classes; null: it shares none.</summary>
+    /// <summary>Name of the collection whose fixture or guest it shares with other classes; null: it shares none.</summary>
     public string? Collection { get; init; }
 
     /// <summary>Its class or collection has the trait <c>Category=Timing</c>: it depends on timers firing on time.</summary>

@@ -93,8 +93,10 @@ public static class TestHost
         var first = cases.First();
         var collection = first.TestMethod.TestClass.TestCollection;
         var definition = collection.CollectionDefinition?.ToRuntimeType();
-        var sharesFixture = definition?.GetInterfaces()
-            .Any(type => type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ICollectionFixture<>)) == true;
+        // A collection without a definition only groups classes, such as those that share one boot of the guest.
+        var sharesProcess = definition?.GetInterfaces()
+            .Any(type => type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ICollectionFixture<>))
+            ?? first.TestMethod.TestClass.Class.GetCustomAttributes(typeof(CollectionAttribute)).Any();
         // xunit does not pass the traits of a collection's definition on to its tests.
         var categories = (collection.CollectionDefinition?.GetCustomAttributes(typeof(TraitAttribute)) ?? [])
             .Select(trait => trait.GetConstructorArguments().ToList()).Where(pair => pair[0] is "Category").Select(pair => (string)pair[1])
@@ -103,7 +105,7 @@ public static class TestHost
         {
             FullName = cases.Key,
             Cases = cases.Count(),
-            Collection = sharesFixture ? collection.DisplayName : null,
+            Collection = sharesProcess ? collection.DisplayName : null,
             Timing = categories.Contains("Timing"),
             Soak = categories.Contains("Soak"),
         };
