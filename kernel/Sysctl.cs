@@ -13,6 +13,11 @@ public static class Sysctl
     /// <summary>As long as an idle one (nf_conntrack_tcp_timeout_established); the kernel would forget it after a minute.</summary>
     public const string HalfClosedSeconds = "432000";
 
+    /// <summary>
+    /// 1: conntrack accepts TCP segments outside the window. Otherwise they are not translated, and their receiver resets the connection.
+    /// </summary>
+    public const string AnyTcpWindow = "net/netfilter/nf_conntrack_tcp_be_liberal";
+
     /// <summary>Writes a value unless it is there already.</summary>
     /// <param name="name">Below /proc/sys, with slashes: <c>net/ipv4/ip_forward</c>.</param>
     /// <returns>True when the value changed.</returns>

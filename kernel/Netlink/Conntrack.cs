@@ -14,6 +14,8 @@ public readonly record struct FlowTuple(IPAddress Source, IPAddress Destination,
     public byte IcmpType { get; init; }
     public byte IcmpCode { get; init; }
 
+    internal bool IsIPv6 => Source.AddressFamily == System.Net.Sockets.AddressFamily.InterNetworkV6;
+
     public bool IsIcmp => Protocol is Icmp or Icmp6;
 
     /// <summary>The flow has no end of its own: it lasts as long as its client sends.</summary>
@@ -55,9 +57,9 @@ public sealed record TrackedFlow(FlowTuple Original, FlowTuple Reply, uint Statu
 public sealed class Conntrack(NetlinkSocket socket) : IDisposable
 {
     private const ushort Subsystem = 1 << 8;
-    private const byte GetFlow = 1, DeleteFlow = 2, GetStatistics = 5;
+    private const byte NewFlow = 0, GetFlow = 1, DeleteFlow = 2, GetStatistics = 5;
     private const ushort StatisticsEntries = 1;
-    private const ushort TupleOriginal = 1, TupleReply = 2, Status = 3, ProtocolInfo = 4, Mark = 8, FlowId = 12, Filter = 25;
+    private const ushort TupleOriginal = 1, TupleReply = 2, Status = 3, ProtocolInfo = 4, Timeout = 7, Mark = 8, FlowId = 12, Filter = 25;
     private const ushort FilterOriginal = 1;
     private const uint FilterByProtocol = 1 << 3;
 
@@ -67,10 +69,13 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
     private const ushort SourceIPv4 = 1, DestinationIPv4 = 2, SourceIPv6 = 3, DestinationIPv6 = 4;
     private const ushort ProtocolNumber = 1, PortSource = 2, PortDestination = 3, IcmpId = 4, IcmpType = 5, IcmpCode = 6,
         Icmp6Id = 7, Icmp6Type = 8, Icmp6Code = 9;
-    private const ushort InfoTcp = 1, InfoTcpState = 1, InfoTcpFlagsOriginal = 4;
+    private const ushort InfoTcp = 1, InfoTcpState = 1, InfoTcpFlagsOriginal = 4, InfoTcpFlagsReply = 5;
 
-    // IP_CT_TCP_FLAG_CLOSE_INIT (linux/netfilter/nf_conntrack_tcp.h).
-    private const byte TcpClosedFirst = 0x04;
+    // IP_CT_TCP_FLAG_CLOSE_INIT, IP_CT_TCP_FLAG_BE_LIBERAL and TCP_CONNTRACK_ESTABLISHED (linux/netfilter/nf_conntrack_tcp.h).
+    private const byte TcpClosedFirst = 0x04, TcpAnyWindow = 0x08, TcpEstablished = 3;
+
+    // IPS_SEEN_REPLY, IPS_ASSURED and IPS_CONFIRMED, and the kernel's default timeout.
+    private const uint EstablishedStatus = 0b1110, EstablishedSeconds = 5 * 24 * 3600;
 
     /// <summary>Opens the connection tracking of a namespace (null: the calling thread's).</summary>
     public static Conntrack Open(NetworkNamespace? netns = null) => new(NetlinkSocket.Open(NetlinkProtocol.Netfilter, netns));
@@ -89,6 +94,23 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
             .. Dump(NfFamily.IPv6, FlowTuple.Udp), .. Dump(NfFamily.IPv6, FlowTuple.Icmp6),
         ],
     };
+
+    /// <summary>Tracks open TCP connections without translating them. Those that have an entry keep it.</summary>
+    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    public void AddEstablished(IReadOnlyCollection<FlowTuple> connections)
+    {
+        if (connections.Count == 0)
+            return;
+        var pending = new NetlinkMessageWriter([]);
+        foreach (var connection in connections)
+            WriteEstablished(ref pending, connection);
+        foreach (var result in socket.Batch(ref pending))
+        {
+            if (!result.Ok && result.Errno != Libc.EEXIST)
+                throw new NetlinkException("add conntrack entries", result.Errno, result.Detail);
+        }
+        pending.Dispose();
+    }
 
     /// <summary>Forgets a flow: its next packet begins a new one. A flow that is gone already is fine.</summary>
     /// <returns>True when it was there.</returns>
@@ -222,28 +244,49 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
         writer.U32BigEndian(FlowId, flow.Id);
     }
 
-    private static void WriteRequest(ref NetlinkMessageWriter writer, byte type, FlowTuple original)
+    private static void WriteEstablished(ref NetlinkMessageWriter writer, FlowTuple flow)
     {
-        var v6 = original.Source.AddressFamily == System.Net.Sockets.AddressFamily.InterNetworkV6;
-        writer.Begin((ushort)(Subsystem | type), NetlinkFlags.Request);
-        writer.Struct(new NfHeader(v6 ? NfFamily.IPv6 : NfFamily.IPv4, 0, 0));
-        var tuple = writer.BeginNest(TupleOriginal);
+        WriteRequest(ref writer, NewFlow, flow, NetlinkFlags.Create | NetlinkFlags.Exclusive);
+        WriteTuple(ref writer, TupleReply, new(flow.Destination, flow.Source, flow.Protocol, flow.DestinationPort, flow.SourcePort));
+        writer.U32BigEndian(Status, EstablishedStatus);
+        writer.U32BigEndian(Timeout, EstablishedSeconds);
+        var info = writer.BeginNest(ProtocolInfo);
+        var tcp = writer.BeginNest(InfoTcp);
+        writer.U8(InfoTcpState, TcpEstablished);
+        // Flags and mask. Only the handshake shows the window scale.
+        writer.Attribute(InfoTcpFlagsOriginal, [TcpAnyWindow, TcpAnyWindow]);
+        writer.Attribute(InfoTcpFlagsReply, [TcpAnyWindow, TcpAnyWindow]);
+        writer.EndNest(tcp);
+        writer.EndNest(info);
+    }
+
+    private static void WriteRequest(ref NetlinkMessageWriter writer, byte type, FlowTuple original, NetlinkFlags flags = default)
+    {
+        writer.Begin((ushort)(Subsystem | type), NetlinkFlags.Request | flags);
+        writer.Struct(new NfHeader(original.IsIPv6 ? NfFamily.IPv6 : NfFamily.IPv4, 0, 0));
+        WriteTuple(ref writer, TupleOriginal, original);
+    }
+
+    private static void WriteTuple(ref NetlinkMessageWriter writer, ushort direction, FlowTuple flow)
+    {
+        var v6 = flow.IsIPv6;
+        var tuple = writer.BeginNest(direction);
         var ip = writer.BeginNest(TupleIp);
-        writer.Address(v6 ? SourceIPv6 : SourceIPv4, original.Source);
-        writer.Address(v6 ? DestinationIPv6 : DestinationIPv4, original.Destination);
+        writer.Address(v6 ? SourceIPv6 : SourceIPv4, flow.Source);
+        writer.Address(v6 ? DestinationIPv6 : DestinationIPv4, flow.Destination);
         writer.EndNest(ip);
         var protocol = writer.BeginNest(TupleProtocol);
-        writer.U8(ProtocolNumber, original.Protocol);
-        if (original.IsIcmp)
+        writer.U8(ProtocolNumber, flow.Protocol);
+        if (flow.IsIcmp)
         {
-            writer.U16BigEndian(v6 ? Icmp6Id : IcmpId, original.SourcePort);
-            writer.U8(v6 ? Icmp6Type : IcmpType, original.IcmpType);
-            writer.U8(v6 ? Icmp6Code : IcmpCode, original.IcmpCode);
+            writer.U16BigEndian(v6 ? Icmp6Id : IcmpId, flow.SourcePort);
+            writer.U8(v6 ? Icmp6Type : IcmpType, flow.IcmpType);
+            writer.U8(v6 ? Icmp6Code : IcmpCode, flow.IcmpCode);
         }
         else
         {
-            writer.U16BigEndian(PortSource, original.SourcePort);
-            writer.U16BigEndian(PortDestination, original.DestinationPort);
+            writer.U16BigEndian(PortSource, flow.SourcePort);
+            writer.U16BigEndian(PortDestination, flow.DestinationPort);
         }
         writer.EndNest(protocol);
         writer.EndNest(tuple);

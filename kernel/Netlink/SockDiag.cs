@@ -12,6 +12,11 @@ namespace OverlayNet.Kernel.Netlink;
 public sealed record DiagSocket(byte Family, byte Protocol, byte State, IPEndPoint Local, IPEndPoint Remote, ulong Cookie, uint Inode,
     byte[]? Storage)
 {
+    private const byte Established = 1, FinWait1 = 4, FinWait2 = 5, CloseWait = 8;
+
+    /// <summary>Its owner has it open, and at least one side may still send.</summary>
+    public bool CarriesData => Inode != 0 && State is Established or FinWait1 or FinWait2 or CloseWait;
+
     /// <summary>Time-outs in a row that its unanswered data, or SYN, has had; 0 while all is acknowledged.</summary>
     public int Retransmits { get; init; }
 

@@ -6,14 +6,28 @@ namespace OverlayNet.Vip.Balancers;
 
 /// <summary>
 /// When a namespace loses its last NAT chain, the kernel stops translating the connections that it tracks. A balancer therefore keeps an
-/// empty table there until its connections have ended.
+/// empty table there until its connections have ended. They include direct connections whose source port the kernel changed because a
+/// translated one had the same ports.
 /// </summary>
 internal static class TranslatedConnections
 {
-    internal static bool Exist(NetworkNamespace netns, params IPNetwork?[] subnets)
+    /// <summary>If all have ended, deletes their entries, which could change a new connection's port before the table is gone.</summary>
+    /// <returns>False: the table has to stay.</returns>
+    internal static bool TryRelease(NetworkNamespace netns, params IPNetwork?[] subnets)
     {
         using var conntrack = Conntrack.Open(netns);
-        return conntrack.List().Exists(flow => flow is { HasDestinationNat: true, IsOpen: true, Original.Protocol: VipPort.Tcp }
-            && subnets.Any(subnet => subnet?.Contains(flow.Original.Destination) == true));
+        var flows = Translated();
+        if (flows.Count > 0 && !flows.Exists(flow => flow.IsOpen))
+        {
+            conntrack.Delete(flows);
+            flows = Translated();
+        }
+        return !flows.Exists(flow => flow.IsOpen);
+
+        List<TrackedFlow> Translated() => conntrack.List().FindAll(flow => flow.Original.Protocol == VipPort.Tcp && (flow.HasDestinationNat
+            ? IsInSubnet(flow.Original.Destination)
+            : flow.HasSourceNat && flow.Original.Source.Equals(flow.Reply.Destination) && IsInSubnet(flow.Original.Source)));
+
+        bool IsInSubnet(IPAddress address) => subnets.Any(subnet => subnet?.Contains(address) == true);
     }
 }

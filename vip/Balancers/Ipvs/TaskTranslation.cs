@@ -68,12 +68,14 @@ internal sealed class TaskTranslation
         if (keep.Count == 0)
         {
             (_applied, _generation, Idle) = ([], 0, false);
-            if (TranslatedConnections.Exist(netns, network.Subnet4, network.Subnet6))
+            if (!TranslatedConnections.TryRelease(netns, network.Subnet4, network.Subnet6))
                 return;
             OwnedTable.Remove(nft, layout.Table);
             Idle = true;
             return;
         }
+        if (wanted.Count > 0 && (made || _applied.Count == 0))
+            UntrackedConnections.Track(netns, network, task.Address4, task.Address6);
         Idle = false;
         _applied = [.. wanted];
         // A commit of somebody else in between only makes us look again next time.

@@ -124,6 +124,8 @@ public sealed class NftBalancer : IBalancer
                     updated[image] = updated.GetValueOrDefault(image) + 1;
                 changes.AddRange(result.Changes.Select(change =>
                     new VipChange(Name, NameOf(change.Image), path, change.What, change.Mended)));
+                if (!netns.IsNetwork)
+                    TrackOlderConnections(config, netns, result.Added, aliases);
             }
             catch (KernelException e)
             {
@@ -150,6 +152,23 @@ public sealed class NftBalancer : IBalancer
         string NameOf(NftImage? image) => _images.FirstOrDefault(entry => entry.Value == image).Key.Network is { } id
             ? config.Networks.FirstOrDefault(network => network.Id == id)?.Name ?? id
             : "removed";
+    }
+
+    private static void TrackOlderConnections(VipConfig config, NftNamespace container, IReadOnlyList<NftImage> added,
+        Dictionary<string, string> aliases)
+    {
+        foreach (var images in added.GroupBy(image => image.Vni))
+        {
+            var network = config.Networks.First(network => network.Vni == images.Key);
+            using var netns = container.Open();
+            UntrackedConnections.Track(netns, network,
+            [
+                .. from task in network.Tasks
+                   where aliases.GetValueOrDefault(task.NetnsPath, task.NetnsPath) == container.Path
+                   from image in images
+                   select image.Schema.Table.Family == NfFamily.IPv4 ? task.Address4 : task.Address6,
+            ]);
+        }
     }
 
     /// <summary>

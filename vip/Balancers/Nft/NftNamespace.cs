@@ -7,7 +7,11 @@ namespace OverlayNet.Vip.Balancers.Nft;
 /// <param name="Updated">Tables in which only what changed between two versions was written.</param>
 /// <param name="Written">Messages committed (or, when only looking, that would be).</param>
 internal sealed record SyncResult(IReadOnlyList<NftImage> Updated, int Written,
-    IReadOnlyList<(NftImage? Image, string What, bool Mended)> Changes);
+    IReadOnlyList<(NftImage? Image, string What, bool Mended)> Changes)
+{
+    /// <summary>Tables that were loaded, or adopted from an earlier process.</summary>
+    internal IReadOnlyList<NftImage> Added { get; init; } = [];
+}
 
 /// <summary>
 /// The nft writer's memory of one namespace: which version of which table it holds, and the generation of its rule set after our last
@@ -43,22 +47,30 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
     internal SyncResult Sync(IReadOnlyList<NftImage> images, bool observe)
     {
         using var netns = Open();
-        var hadTables = _held.Count > 0;
+        var handles = _held.Values.Select(held => held.Handle).ToHashSet();
         // A table is emptied before its connections are counted, so that none can begin between the count and the deletion.
         var result = _socket.Use(netns, nft => Sync(nft, images, observe));
         if (observe)
             return result;
         var unused = _held.Values.Select(held => held.Image)
-            .Where(image => image.IsEmpty && !TranslatedConnections.Exist(netns, image.Subnet)).ToList();
+            .Where(image => image.IsEmpty && TranslatedConnections.TryRelease(netns, image.Subnet)).ToList();
         if (unused.Count > 0)
         {
             var removal = _socket.Use(netns, nft => Sync(nft, [.. images.Except(unused)], observe));
             result = result with { Written = result.Written + removal.Written, Changes = [.. result.Changes, .. removal.Changes] };
         }
         // The container's own connection tracking translates what it sends to VIPs.
-        if (!hadTables && _held.Count > 0)
-            netns.Run(() => Sysctl.Read(Sysctl.HalfClosed) is null || Sysctl.Write(Sysctl.HalfClosed, Sysctl.HalfClosedSeconds));
-        return result;
+        if (handles.Count == 0 && _held.Count > 0)
+            netns.Run(ConfigureTracking);
+        return result with { Added = [.. _held.Values.Where(held => !handles.Contains(held.Handle)).Select(held => held.Image)] };
+    }
+
+    private static void ConfigureTracking()
+    {
+        if (Sysctl.Read(Sysctl.HalfClosed) is null)
+            return;
+        Sysctl.Write(Sysctl.HalfClosed, Sysctl.HalfClosedSeconds);
+        Sysctl.Write(Sysctl.AnyTcpWindow, "1");
     }
 
     private SyncResult Sync(NfTables nft, IReadOnlyList<NftImage> offered, bool observe)

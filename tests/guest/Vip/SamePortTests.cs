@@ -1,0 +1,18 @@
+using OverlayNet.ClusterTests.Vip;
+using OverlayNet.GuestTests.Framework;
+
+namespace OverlayNet.GuestTests.Vip;
+
+[Trait(GuestKernel.Needs, GuestKernel.Speed)]
+public sealed class SamePortTests : IDisposable
+{
+    private readonly SamePortLab _lab = new();
+
+    public void Dispose() => _lab.Dispose();
+
+    [Fact]
+    public void A_translated_connection_does_not_reset_an_idle_one_from_before() => _lab.IdleConnectionsSurviveTheStartOf("ipvs");
+
+    [Fact]
+    public void A_connection_whose_port_was_changed_outlives_the_translated_ones() => _lab.NewerConnectionsSurviveTheEndOf("ipvs");
+}
