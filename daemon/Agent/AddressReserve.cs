@@ -131,7 +131,8 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
         var network = Resolve.Network(snapshot, request.Network);
         var claim = IsDocker(request) ? null : RestartClaims.Find(_record.Claims, network.Id, request);
         var (wanted4, wanted6) = (Names.OptionalAddress("ip", request.Ip, 32), Names.OptionalAddress("ip6", request.Ip6, 128));
-        if (new ReservePlan(follower.Committed, snapshot, node, network, _record).Choose(claim, wanted4, wanted6) is not var (ip, ip6))
+        var plan = new ReservePlan(new ReserveInputs(follower.Committed, snapshot, node, _record), network);
+        if (plan.Choose(claim, wanted4, wanted6) is not var (ip, ip6))
             return null;
         var draft = new Draft(RegistryState.Of(snapshot), time.GetUtcNow().ToUnixTimeMilliseconds(), TimeSpan.Zero);
         return EndpointPlans.Create(draft, EndpointPlans.Template(request), network.Id, request.Service, request.Health, ip, ip6,
@@ -193,9 +194,8 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
             var (saved, committed, current) = (follower.Saved, follower.Committed, follower.Current);
             if (!committed.Nodes.TryGetValue(nodeId, out var node))
                 return [];
-            var plans = committed.Reservations.Values.Where(one => one.NodeId == nodeId).Select(one => one.NetworkId)
-                .Union(_record.Claims.Select(claim => claim.NetworkId)).Where(committed.Networks.ContainsKey).Order(StringComparer.Ordinal)
-                .Select(id => new ReservePlan(committed, current, node, committed.Networks[id], _record)).ToList();
+            var inputs = new ReserveInputs(committed, current, node, _record);
+            var plans = inputs.Networks.Select(network => new ReservePlan(inputs, network)).ToList();
             var released = _record.Released.RemoveAll(one => one.IsSettledIn(saved))
                 .AddRange(DueExcess(plans).Union(plans.SelectMany(plan => plan.Recalled))
                     .Select(one => new ReleasedAddress(one.Id, one.NetworkId, one.Address, committed.Incarnation, committed.Revision)));

@@ -17,16 +17,15 @@ internal sealed class ReservePlan
     // The node's addresses that no container uses: reservations, oldest first, and then those of endpoints that have ended here.
     private readonly List<IPAddress> _free;
 
-    /// <param name="committed">The registry.</param>
-    /// <param name="current">The registry with the node's uncommitted changes.</param>
-    public ReservePlan(Snapshot committed, Snapshot current, Node node, Network network, ReserveRecord record)
+    public ReservePlan(ReserveInputs inputs, Network network)
     {
+        var (committed, node) = (inputs.Registry, inputs.Node);
         _network = network;
-        var released = record.Released.Where(one => one.NetworkId == network.Id).Select(one => one.Address).ToHashSet();
-        _isEnabled = Reserves.IsEnabled(committed, node.Id);
-        _reservations = Reserves.Of(committed, node.Id, network.Id).FindAll(one => !released.Contains(one.Address));
-        _claims = [.. record.Claims.Where(claim => claim.NetworkId == network.Id)];
-        (_running, _committed) = ([.. Containers(current)], [.. Containers(committed)]);
+        var released = inputs.Released[network.Id].ToHashSet();
+        _isEnabled = inputs.IsEnabled;
+        _reservations = [.. inputs.Reservations[network.Id].Where(one => !released.Contains(one.Address))];
+        _claims = [.. inputs.Claims[network.Id]];
+        (_running, _committed) = ([.. inputs.RunningContainers[network.Id]], [.. inputs.CommittedContainers[network.Id]]);
         _inUse = [.. _running.SelectMany(Reserves.AddressesOf)];
         _claimed = [.. _claims.SelectMany(claim => new[] { claim.Address4, claim.Address6 }).OfType<IPAddress>()];
         _free =
@@ -37,9 +36,6 @@ internal sealed class ReservePlan
         ];
         _hasNodeEndpoint = committed.NodeEndpoint(node.Id, network.Id) is not null;
         _hasNodeAddresses = Reserves.NodeEndpoint(committed, node, network) is { } own && !Reserves.AddressesOf(own).Any(released.Contains);
-
-        IEnumerable<Endpoint> Containers(Snapshot snapshot) =>
-            snapshot.EndpointsOf(node).Where(endpoint => endpoint.NetworkId == network.Id && endpoint.Kind == EndpointKind.Container);
     }
 
     private IEnumerable<int> Families =>
@@ -72,6 +68,8 @@ internal sealed class ReservePlan
     {
         get
         {
+            if (_reservations.Count == 0)
+                return [];
             var kept = Families.SelectMany(bits => _free.Where(address => IsUnclaimed(address, bits)).TakeLast(Needed(bits, withNew: true)))
                 .Concat(_claimed).ToHashSet();
             return _reservations.Where(one => !IsInUse(one)

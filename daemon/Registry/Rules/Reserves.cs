@@ -19,17 +19,18 @@ internal static class Reserves
     /// <summary>False while the node or any manager runs an earlier release. A manager without a version has only just joined.</summary>
     public static bool IsEnabled(Snapshot snapshot, string nodeId) =>
         snapshot.Nodes.GetValueOrDefault(nodeId)?.Features.Contains(Feature) == true
-        && snapshot.Nodes.Values.All(node => node.Role != NodeRole.Manager || node.Version.Length == 0 || node.Features.Contains(Feature));
+        && snapshot.Managers.All(node => node.Version.Length == 0 || node.Features.Contains(Feature));
 
     public static bool BelongsToRuntime(Endpoint endpoint) => RuntimeLabelKeys.Any(endpoint.Labels.ContainsKey);
 
     /// <summary>Whether the endpoint's container may start again, so that its addresses are reserved when it is removed.</summary>
     public static bool IsRestartable(Endpoint endpoint) => endpoint.RestartName is not null || BelongsToRuntime(endpoint);
 
-    /// <summary>A node's reservations in a network, oldest first.</summary>
-    public static List<Reservation> Of(Snapshot snapshot, string nodeId, string networkId) =>
+    /// <summary>A node's reservations, oldest first.</summary>
+    /// <param name="networkId">Null: in all networks.</param>
+    public static List<Reservation> Of(Snapshot snapshot, string nodeId, string? networkId = null) =>
     [
-        .. snapshot.Reservations.Values.Where(one => one.NodeId == nodeId && one.NetworkId == networkId)
+        .. snapshot.Reservations.Values.Where(one => one.NodeId == nodeId && (networkId is null || one.NetworkId == networkId))
             .OrderBy(one => one.CreatedAtUnixMs).ThenBy(one => one.Id, StringComparer.Ordinal),
     ];
 
