@@ -17,8 +17,8 @@ internal static class RouteTable
         uint table = Main)
     {
         List<RouteRequest> requests = [];
-        var there = actual.ToLookup(route => route.Destination);
         var destinations = wanted.Select(route => route.Destination).ToHashSet();
+        var there = actual.Where(route => destinations.Contains(route.Destination)).ToLookup(route => route.Destination);
         foreach (var route in wanted)
         {
             if (!there[route.Destination].Any(present => Same(present, route)))

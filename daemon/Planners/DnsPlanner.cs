@@ -68,8 +68,8 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     ];
 
     /// <summary>One namespace may be attached by several paths, such as Docker's and /proc/PID/ns/net.</summary>
-    private IEnumerable<IEnumerable<Endpoint>> ByContainer(IEnumerable<Endpoint> endpoints) => endpoints.GroupBy(endpoint => endpoint.Netns)
-        .GroupBy(path => namespaceOf?.Invoke(path.Key) ?? path.Key, (_, paths) => paths.SelectMany(path => path));
+    private IEnumerable<List<Endpoint>> ByContainer(IEnumerable<Endpoint> endpoints) => endpoints.GroupBy(endpoint => endpoint.Netns)
+        .GroupBy(path => namespaceOf?.Invoke(path.Key) ?? path.Key, (_, paths) => paths.SelectMany(path => path).ToList());
 
     private List<DnsNode> PlanNodes(Snapshot snapshot)
     {
@@ -211,7 +211,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     private List<DnsSource> PlanSources(Snapshot snapshot)
     {
         var sources = new List<DnsSource>();
-        foreach (var container in ByContainer(_networks.Count > 1 ? snapshot.ContainersOn(nodeId) : []))
+        foreach (var container in ByContainer(_networks.Count > 1 ? snapshot.ContainersOn(nodeId) : []).Where(one => one.Count > 1))
         {
             var all = container.Select(endpoint => endpoint.NetworkId).Distinct().Select(snapshot.Networks.GetValueOrDefault)
                 .OfType<Network>().OrderBy(network => network.Internal).ThenBy(network => network.Name, StringComparer.Ordinal)

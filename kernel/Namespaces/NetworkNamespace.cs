@@ -112,7 +112,7 @@ public sealed unsafe class NetworkNamespace : IDisposable
 
     /// <summary>What tells this namespace from every other that lives now: its inode, the same by every path to it.</summary>
     /// <exception cref="InvalidDataException">The kernel is older than 5.14 and does not say.</exception>
-    public string Identity =>
+    public string Identity => field ??=
         File.ReadLines($"/proc/self/fdinfo/{Fd}").FirstOrDefault(line => line.StartsWith("ino:", StringComparison.Ordinal)) is { } line
             ? line[4..].Trim()
             : throw new InvalidDataException("/proc/self/fdinfo has no inode field; Linux 5.14 or newer is needed");

@@ -27,12 +27,20 @@ internal sealed class NetworkPaths
     internal VipNetwork IngressShare =>
         field ??= Network with { HostServices = Network.HostAccess ? ShareOf(BalancerNames.Nft).OtherServices : [] };
 
-    internal VipNetwork ShareOf(string writer) => _shares.TryGetValue(writer, out var share) ? share : _shares[writer] = Network with
+    internal VipNetwork ShareOf(string writer)
     {
-        Services = [.. Network.Services.Where((_, place) => _paths[place]?.Balancers.Contains(writer) == true)],
-        OtherServices = [.. Network.Services.Where((_, place) => _paths[place]?.Balancers.Contains(writer) != true)],
-        ContainerServices = writer == BalancerNames.Nft ? WithoutEbpf() : null,
-    };
+        if (_shares.TryGetValue(writer, out var share))
+            return share;
+        List<VipService> own = [], others = [];
+        for (var place = 0; place < _paths.Length; place++)
+            (_paths[place]?.Balancers.Contains(writer) == true ? own : others).Add(Network.Services[place]);
+        return _shares[writer] = Network with
+        {
+            Services = own,
+            OtherServices = others,
+            ContainerServices = writer == BalancerNames.Nft ? WithoutEbpf() : null,
+        };
+    }
 
     /// <summary>
     /// One NAT rule in a container makes the kernel track all its connections, so containers get none for services that eBPF balances.
