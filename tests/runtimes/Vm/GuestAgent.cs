@@ -26,6 +26,10 @@ internal sealed class GuestAgent(string socketPath)
         }
     }
 
+    /// <summary>Sets the guest's clock to the host's, as NTP would. The emulated hardware clock counts only whole seconds.</summary>
+    public void SetClock() => Call("guest-set-time",
+        new() { ["time"] = (DateTime.UtcNow - DateTime.UnixEpoch).Ticks * TimeSpan.NanosecondsPerTick }, CommandTimeout);
+
     /// <summary>Starts a bash script as root, and returns its pid. The script stops at the first command that fails.</summary>
     public int Start(string script) => (int)Call("guest-exec",
         new() { ["path"] = "/bin/bash", ["arg"] = new JsonArray("-ec", script), ["capture-output"] = true }, CommandTimeout)["pid"]!;

@@ -44,6 +44,7 @@ internal sealed class VirtualMachine : IDisposable
         Wait.Until("the virtual machine has booted", () => _qemu.Ended || _agent.Answers(), BootTimeout, ConsoleOutput);
         Assert.False(_qemu.Ended, ConsoleOutput());
         Run("systemctl is-system-running --wait || { systemctl --failed; false; }");
+        _agent.SetClock();
     }
 
     public void Reboot(string kernelArguments = "")
