@@ -16,7 +16,10 @@ public static class Sysctl
     /// <summary>
     /// 1: conntrack accepts TCP segments outside the window. Otherwise they are not translated, and their receiver resets the connection.
     /// </summary>
-    public const string AnyTcpWindow = "net/netfilter/nf_conntrack_tcp_be_liberal";
+    private const string AnyTcpWindow = "net/netfilter/nf_conntrack_tcp_be_liberal";
+
+    /// <summary>Conntrack's settings in a container or network that translates VIPs. They exist once a rule uses conntrack.</summary>
+    public static readonly IReadOnlyList<(string Name, string Value)> ForNat = [(HalfClosed, HalfClosedSeconds), (AnyTcpWindow, "1")];
 
     /// <summary>Writes a value unless it is there already.</summary>
     /// <param name="name">Below /proc/sys, with slashes: <c>net/ipv4/ip_forward</c>.</param>

@@ -91,7 +91,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         EnsureTables(socket, bridge.Index, tables);
         new PeerLinkReconciler(account, network, netns, tunnel).Run();
         // Not before: connection tracking comes with the first rule that uses it.
-        MendSysctls([.. NamespaceSysctls.HalfClosed, (Sysctl.AnyTcpWindow, "1")]);
+        MendSysctls(Sysctl.ForNat);
     }
 
     /// <summary>Attaches some containers to a network that is in place.</summary>

@@ -124,8 +124,8 @@ public sealed class NftBalancer : IBalancer
                     updated[image] = updated.GetValueOrDefault(image) + 1;
                 changes.AddRange(result.Changes.Select(change =>
                     new VipChange(Name, NameOf(change.Image), path, change.What, change.Mended)));
-                if (!netns.IsNetwork)
-                    TrackOlderConnections(config, netns, result.Added, aliases);
+                if (!observe)
+                    netns.PrepareTracking((container, added) => TrackOlderConnections(config, container, added, aliases));
             }
             catch (KernelException e)
             {
@@ -154,14 +154,13 @@ public sealed class NftBalancer : IBalancer
             : "removed";
     }
 
-    private static void TrackOlderConnections(VipConfig config, NftNamespace container, IReadOnlyList<NftImage> added,
+    private static void TrackOlderConnections(VipConfig config, NetworkNamespace container, List<NftImage> added,
         Dictionary<string, string> aliases)
     {
         foreach (var images in added.GroupBy(image => image.Vni))
         {
             var network = config.Networks.First(network => network.Vni == images.Key);
-            using var netns = container.Open();
-            UntrackedConnections.Track(netns, network,
+            UntrackedConnections.Track(container, network,
             [
                 .. from task in network.Tasks
                    where aliases.GetValueOrDefault(task.NetnsPath, task.NetnsPath) == container.Path

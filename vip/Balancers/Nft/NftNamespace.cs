@@ -7,11 +7,7 @@ namespace OverlayNet.Vip.Balancers.Nft;
 /// <param name="Updated">Tables in which only what changed between two versions was written.</param>
 /// <param name="Written">Messages committed (or, when only looking, that would be).</param>
 internal sealed record SyncResult(IReadOnlyList<NftImage> Updated, int Written,
-    IReadOnlyList<(NftImage? Image, string What, bool Mended)> Changes)
-{
-    /// <summary>Tables that were loaded, or adopted from an earlier process.</summary>
-    internal IReadOnlyList<NftImage> Added { get; init; } = [];
-}
+    IReadOnlyList<(NftImage? Image, string What, bool Mended)> Changes);
 
 /// <summary>
 /// The nft writer's memory of one namespace: which version of which table it holds, and the generation of its rule set after our last
@@ -22,6 +18,7 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
     private const int Tries = 10;
     private readonly LingeringSocket _socket = new(closer);
     private Dictionary<NfTable, (NftImage Image, long Version, ulong Handle)> _held = [];
+    private HashSet<ulong> _preparedHandles = [];
     private uint _generation;
     private bool _known;
 
@@ -47,7 +44,6 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
     internal SyncResult Sync(IReadOnlyList<NftImage> images, bool observe)
     {
         using var netns = Open();
-        var handles = _held.Values.Select(held => held.Handle).ToHashSet();
         // A table is emptied before its connections are counted, so that none can begin between the count and the deletion.
         var result = _socket.Use(netns, nft => Sync(nft, images, observe));
         if (observe)
@@ -59,18 +55,30 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
             var removal = _socket.Use(netns, nft => Sync(nft, [.. images.Except(unused)], observe));
             result = result with { Written = result.Written + removal.Written, Changes = [.. result.Changes, .. removal.Changes] };
         }
-        // The container's own connection tracking translates what it sends to VIPs.
-        if (handles.Count == 0 && _held.Count > 0)
-            netns.Run(ConfigureTracking);
-        return result with { Added = [.. _held.Values.Where(held => !handles.Contains(held.Handle)).Select(held => held.Image)] };
+        return result;
+    }
+
+    /// <summary>Prepares conntrack for the tables that were loaded or adopted since this last succeeded.</summary>
+    /// <param name="trackOlderConnections">Called with those tables, unless this is a network's namespace.</param>
+    /// <exception cref="KernelException">The namespace is gone, or the kernel refused.</exception>
+    internal void PrepareTracking(Action<NetworkNamespace, List<NftImage>> trackOlderConnections)
+    {
+        var added = _held.Values.Where(held => !_preparedHandles.Contains(held.Handle)).Select(held => held.Image).ToList();
+        if (added.Count > 0)
+        {
+            using var netns = Open();
+            if (_preparedHandles.Count == 0)
+                netns.Run(ConfigureTracking);
+            if (!IsNetwork)
+                trackOlderConnections(netns, added);
+        }
+        _preparedHandles = [.. _held.Values.Select(held => held.Handle)];
     }
 
     private static void ConfigureTracking()
     {
-        if (Sysctl.Read(Sysctl.HalfClosed) is null)
-            return;
-        Sysctl.Write(Sysctl.HalfClosed, Sysctl.HalfClosedSeconds);
-        Sysctl.Write(Sysctl.AnyTcpWindow, "1");
+        foreach (var (name, value) in Sysctl.ForNat.Where(setting => Sysctl.Read(setting.Name) is not null))
+            Sysctl.Write(name, value);
     }
 
     private SyncResult Sync(NfTables nft, IReadOnlyList<NftImage> offered, bool observe)
