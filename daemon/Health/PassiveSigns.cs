@@ -68,7 +68,7 @@ internal static class PassiveSigns
         }
         foreach (var socket in sockets.Where(socket => socket.State is Established or SynSent))
         {
-            var (local, remote) = (Plain(socket.Local.Address), Plain(socket.Remote.Address));
+            var (local, remote) = (socket.Local.Address.Unmapped(), socket.Remote.Address.Unmapped());
             Add(servers.GetValueOrDefault((local, socket.Local.Port, remote, socket.Remote.Port), remote),
                 socket.Retransmits >= (socket.State == SynSent ? 1 : LeastRetransmits));
         }
@@ -94,6 +94,4 @@ internal static class PassiveSigns
         }
         return targets;
     }
-
-    private static IPAddress Plain(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
 }

@@ -104,12 +104,7 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
         var pending = new NetlinkMessageWriter([]);
         foreach (var connection in connections)
             WriteEstablished(ref pending, connection);
-        foreach (var result in socket.Batch(ref pending))
-        {
-            if (!result.Ok && result.Errno != Libc.EEXIST)
-                throw new NetlinkException("add conntrack entries", result.Errno, result.Detail);
-        }
-        pending.Dispose();
+        SendAll(ref pending, "add conntrack entries", Libc.EEXIST);
     }
 
     /// <summary>Forgets a flow: its next packet begins a new one. A flow that is gone already is fine.</summary>
@@ -133,16 +128,7 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
         var pending = new NetlinkMessageWriter([]);
         foreach (var flow in flows)
             WriteDelete(ref pending, flow);
-        var deleted = 0;
-        foreach (var result in socket.Batch(ref pending))
-        {
-            if (result.Ok)
-                deleted++;
-            else if (result.Errno != Libc.ENOENT)
-                throw new NetlinkException("delete conntrack entries", result.Errno, result.Detail);
-        }
-        pending.Dispose();
-        return deleted;
+        return SendAll(ref pending, "delete conntrack entries", Libc.ENOENT);
     }
 
     /// <returns>The entry that has this tuple in either direction; null: there is none.</returns>
@@ -162,6 +148,19 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
     }
 
     public void Dispose() => socket.Dispose();
+
+    /// <returns>How many requests succeeded.</returns>
+    private int SendAll(ref NetlinkMessageWriter requests, string operation, int ignoredErrno)
+    {
+        var results = socket.Batch(ref requests);
+        requests.Dispose();
+        foreach (var result in results)
+        {
+            if (!result.Ok && result.Errno != ignoredErrno)
+                throw new NetlinkException(operation, result.Errno, result.Detail);
+        }
+        return results.Count(result => result.Ok);
+    }
 
     internal static TrackedFlow Parse(in NetlinkMessage message)
     {

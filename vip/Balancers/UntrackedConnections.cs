@@ -35,7 +35,7 @@ internal static class UntrackedConnections
             [
                 .. from socket in SockDiag.DumpFamilies(netlink, VipPort.Tcp)
                    where socket.CarriesData
-                   select new FlowTuple(Unmapped(socket.Local.Address), Unmapped(socket.Remote.Address), VipPort.Tcp,
+                   select new FlowTuple(socket.Local.Address.Unmapped(), socket.Remote.Address.Unmapped(), VipPort.Tcp,
                        (ushort)socket.Local.Port, (ushort)socket.Remote.Port),
             ];
         }
@@ -45,6 +45,4 @@ internal static class UntrackedConnections
             return [];
         }
     }
-
-    private static IPAddress Unmapped(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
 }

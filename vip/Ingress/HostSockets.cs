@@ -27,7 +27,7 @@ internal readonly record struct Listener(byte Protocol, IPAddress Address, ushor
                 continue;
             // Words of four octets in host (little-endian) order.
             var address = new IPAddress([.. Convert.FromHexString(words).Chunk(4).SelectMany(word => Enumerable.Reverse(word))]);
-            yield return new Listener(protocol, address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address,
+            yield return new Listener(protocol, address.Unmapped(),
                 ushort.Parse(port, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), inode);
         }
     }

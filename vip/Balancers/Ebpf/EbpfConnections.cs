@@ -37,6 +37,5 @@ public static class EbpfConnections
     }
 
     /// <summary>An IPv6 socket that speaks IPv4 has IPv4 addresses.</summary>
-    private static IPEndPoint Plain(IPEndPoint end) =>
-        end.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(end.Address.MapToIPv4(), end.Port) : end;
+    private static IPEndPoint Plain(IPEndPoint end) => new(end.Address.Unmapped(), end.Port);
 }

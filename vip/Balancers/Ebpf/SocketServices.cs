@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Bpf;
 
 namespace OverlayNet.Vip.Balancers.Ebpf;
@@ -78,7 +79,7 @@ internal sealed class SocketServices
     internal bool Agrees(SocketOrigin origin, IPEndPoint peer)
     {
         var record = Maps.Backends[(int)origin.Backend];
-        var vip = origin.Vip.Address.IsIPv4MappedToIPv6 ? origin.Vip.Address.MapToIPv4() : origin.Vip.Address;
+        var vip = origin.Vip.Address.Unmapped();
         return record.Generation == origin.Generation && (record.Flags & (BackendFlags.Removed | BackendFlags.NoDatagrams)) == 0
             && _services.Values.FirstOrDefault(served => served.Index == record.Service) is { Service: var service } owner
             && service.Addresses.Contains(vip)

@@ -27,7 +27,7 @@ internal sealed class WaitingSockets
             where concerned.Contains(network.Id)
             from socket in network.Tasks.SelectMany(task => UdpSocketsOf(task.NetnsPath))
             let peer = socket.Remote.Address
-            where socket.Inode != 0 && _due.Contains((network.Id, peer.IsIPv4MappedToIPv6 ? peer.MapToIPv4() : peer))
+            where socket.Inode != 0 && _due.Contains((network.Id, peer.Unmapped()))
             select (socket.Inode, socket.Remote)).DistinctBy(socket => socket.Inode).ToDictionary();
         _due.Clear();
         return peers.Count - SocketReaper.Connect(peers).Count;

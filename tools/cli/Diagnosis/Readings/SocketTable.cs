@@ -75,6 +75,6 @@ internal static class SocketTable
                 octets.AsSpan(at, 4).Reverse();
         }
         var address = new IPAddress(octets);
-        return address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
+        return address.Unmapped();
     }
 }

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -18,7 +19,7 @@ internal sealed record TraceTarget(string Name, IPAddress? Address, int Port)
         var (name, port) = PortSyntax.SplitHost(text, out var problem) ?? throw Wrong(text, problem);
         // An IPv6 address needs brackets before a port.
         if (Inputs.IsAddress(name, out var address) && (port == 0 || !name.Contains(':') || text[0] == '['))
-            return new TraceTarget(name, address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, port);
+            return new TraceTarget(name, address.Unmapped(), port);
         // 253 octets are what fits a message (RFC 1035 section 2.3.4).
         if (name.Length is 0 or > 253 || name.Split('.').Any(label => label.Length > 63)
             || name.Any(c => char.IsWhiteSpace(c) || c is ':' or '/' or '[' or ']'))
