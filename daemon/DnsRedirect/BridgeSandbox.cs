@@ -34,9 +34,7 @@ internal sealed class BridgeSandbox(RedirectedContainer container, NetworkNamesp
             : [.. Container.OwnServers.Where(HostIPv6.IsUsable)];
         var (addresses, reachesOutside) = (AddressesOf(links), HasDefaultRoute(links));
         // A bridge may have no name server, and the host's firewall may then drop the query instead of refusing it.
-        var socket = servers.Count == 0 ? null : Netns.Run(() => servers.All(server => server.AddressFamily == AddressFamily.InterNetwork)
-            ? new Socket(AddressFamily.InterNetwork, type, ProtocolType.Unspecified)
-            : new Socket(AddressFamily.InterNetworkV6, type, ProtocolType.Unspecified) { DualMode = true });
+        var socket = servers.Count == 0 ? null : SocketFor(servers, type);
         var upstreams = Container.HasOwnUpstreams switch
         {
             true => ClientUpstreams.Own,

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;
@@ -47,26 +48,22 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
         if (IsIsolated(otherLinks.Count > 0))
             return null;
         var swarmLinks = Container.Links.Where(link => link.IsOfSwarm).Select(link => (link.Address, link.Subnet.PrefixLength)).ToList();
-        var socket = new Socket(AddressFamily.InterNetwork, type, ProtocolType.Unspecified);
-        try
+        List<(IPAddress, int)> otherAddresses = [.. AddressesOf(otherLinks), .. swarmLinks];
+        // Some fixes of CVE-2024-29018, such as Debian 12's, make Docker fail every query that it would forward from an internal network.
+        List<IPAddress> servers = [DockerDns.Resolver, .. Container.IsInternal ? Container.InternalServers.Where(HostIPv6.IsUsable) : []];
+        var upstreams = Container switch
         {
-            socket.Bind(new IPEndPoint(ContainerTable.RelaySource, 0));
-            return new ClientResolver(socket, [new IPEndPoint(DockerDns.Resolver, DnsPorts.Standard)], Container switch
-            {
-                { HasOwnUpstreams: true } => ClientUpstreams.Own,
-                { HasOwnUpstreams: false, IsInternal: false } when hasNodeUpstreams || Container.HasHostUpstreams => ClientUpstreams.Node,
-                _ => ClientUpstreams.Host,
-            }, otherLinks.Count + swarmLinks.Count > 0)
-            {
-                OtherAddresses = [.. AddressesOf(otherLinks), .. swarmLinks],
-                HasListedNeighbours = swarmLinks.Count == 0,
-            };
-        }
-        catch
+            { HasOwnUpstreams: true } => ClientUpstreams.Own,
+            { HasOwnUpstreams: false, IsInternal: false } when hasNodeUpstreams || Container.HasHostUpstreams => ClientUpstreams.Node,
+            _ => ClientUpstreams.Host,
+        };
+        return new ClientResolver(SocketFor(servers, type), servers.ConvertAll(server => new IPEndPoint(server, DnsPorts.Standard)),
+            upstreams, HasOtherNetworks: otherLinks.Count + swarmLinks.Count > 0)
         {
-            socket.Dispose();
-            throw;
-        }
+            LoopbackSource = ContainerTable.RelaySource,
+            OtherAddresses = otherAddresses,
+            HasListedNeighbours = swarmLinks.Count == 0,
+        };
     });
 
     protected override bool Bypasses(TrackedFlow flow) =>

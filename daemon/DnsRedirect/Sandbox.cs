@@ -61,6 +61,12 @@ internal abstract class Sandbox(RedirectedContainer container, NetworkNamespace 
     /// <summary>Whether a UDP flow to port 53 is one that the redirect would have caught.</summary>
     protected abstract bool Bypasses(TrackedFlow flow);
 
+    /// <summary>A socket in the container that can be connected to any of these servers.</summary>
+    protected Socket SocketFor(IReadOnlyList<IPAddress> servers, SocketType type) => netns.Run(() =>
+        servers.All(server => server.AddressFamily == AddressFamily.InterNetwork)
+            ? new Socket(AddressFamily.InterNetwork, type, ProtocolType.Unspecified)
+            : new Socket(AddressFamily.InterNetworkV6, type, ProtocolType.Unspecified) { DualMode = true });
+
     protected void ForgetFlows(Func<TrackedFlow, bool> which)
     {
         using var conntrack = Conntrack.Open(netns);

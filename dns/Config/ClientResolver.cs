@@ -10,6 +10,9 @@ namespace OverlayNet.Dns;
 /// <param name="HasOtherNetworks">The client is also on networks whose names only that resolver knows.</param>
 public sealed record ClientResolver(Socket? Socket, IReadOnlyList<IPEndPoint> Servers, ClientUpstreams Upstreams, bool HasOtherNetworks)
 {
+    /// <summary>The source address of queries to a server on a loopback address; null: the kernel chooses.</summary>
+    public IPAddress? LoopbackSource { get; init; }
+
     /// <summary>The client's addresses on those other networks.</summary>
     public IReadOnlyList<(IPAddress Address, int PrefixLength)> OtherAddresses { get; init; } = [];
 

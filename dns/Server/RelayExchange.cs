@@ -43,9 +43,12 @@ internal sealed class RelayExchange(ClientResolver resolver, Func<SocketType, Ta
         // A stream cannot be connected twice, and a datagram socket may still hold an earlier server's reply.
         var isReusable = resolver.Socket!.SocketType == type && server == resolver.Servers[0];
         using var opened = isReusable ? null : (await reopen(type))?.Socket ?? throw new IOException("the container is gone");
+        var socket = opened ?? resolver.Socket;
+        if (resolver.LoopbackSource is { } source && IPAddress.IsLoopback(server.Address) && !socket.IsBound)
+            socket.Bind(new IPEndPoint(source, 0));
         return await (type == SocketType.Stream
-            ? ExchangeStreamAsync(opened ?? resolver.Socket, server, query, cancellation)
-            : ExchangeAsync(opened ?? resolver.Socket, server, query, cancellation));
+            ? ExchangeStreamAsync(socket, server, query, cancellation)
+            : ExchangeAsync(socket, server, query, cancellation));
     }
 
     private static async Task<byte[]> ExchangeAsync(Socket socket, IPEndPoint server, byte[] query, CancellationToken cancellation)

@@ -98,6 +98,9 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
                 : RedirectedContainer.DefaultUpstreams;
         if (attached.IsFromPodmanPlugin && RelayedNameServers() is [_, ..] servers)
             labels[RedirectedContainer.ServersLabel] = string.Join(',', servers);
+        if (attached.Docker is not null && snapshot.Networks.GetValueOrDefault(attached.Endpoint.NetworkId) is { Internal: true }
+            && RelayedNameServers() is [_, ..] inside)
+            labels[RedirectedContainer.InternalServersLabel] = string.Join(',', inside);
         return labels.ToHashSet().SetEquals(attached.Endpoint.Labels) ? null : labels;
     }
 

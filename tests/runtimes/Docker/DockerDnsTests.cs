@@ -259,13 +259,19 @@ public abstract class DockerDnsScenarios : IDisposable
             Start("open");
             StartOn(closed, "sealed");
             StartOn(closed, "custom", "--dns", server.Address!);
+            StartOn(closed, "several", "--dns", "2001:db8::53", "--dns", server.Address!);
+            StartOn(closed, "outward", "--dns", Cluster.OutsideAddress);
         });
 
         Assert.Equal([vip], Dig("sealed", "db"));
         Assert.Empty(Dig("sealed", "secret.example"));
         Assert.Empty(Dig("sealed", "+tcp", "secret"));
         Assert.Equal([PrivateAnswer], Dig("custom", "www.example"));
+        Assert.Equal([PrivateAnswer], Dig("custom", "+tcp", "www.example"));
+        Assert.Equal([PrivateAnswer], Dig("several", "www.example"));
+        Assert.Empty(Dig("outward", "+time=30", "secret.example"));
         Assert.Equal([PublicAnswer], Dig("open", "www.example"));
+        Assert.DoesNotContain("secret", _upstream.End("TERM"), StringComparison.Ordinal);
         Assert.DoesNotContain("secret", stub.End("TERM"), StringComparison.Ordinal);
     }
 
