@@ -20,11 +20,12 @@ internal sealed class BlockingQueries(TimeProvider time)
         if (call.Has("consistent") && !view.HasLeader)
             throw ConsulException.NoLeader();
         var result = route.Render(view);
+        var index = Index(call.Query("index"));
+        var wait = index > 0 ? Wait(call.Query("wait")) : TimeSpan.Zero;
         // Waits only if the caller has the current answer. An index ahead of ours is from a registry that has been replaced, and the
         // client starts over when it sees a lower one.
-        if (Index(call.Query("index")) is > 0 and var index && (index == route.IndexOf(view)
-            || (index < route.IndexOf(view) && _served.Contains(request, index, result.Body))))
-            (view, result) = await WaitAsync(route, view, result);
+        if (index > 0 && (index == route.IndexOf(view) || (index < route.IndexOf(view) && _served.Contains(request, index, result.Body))))
+            (view, result) = await WaitAsync(route, view, result, wait);
         _served.Add(request, route.IndexOf(view), result.Body);
         response.StatusCode = result.Status;
         response.Headers["X-Consul-Index"] = route.IndexOf(view).ToString(CultureInfo.InvariantCulture);
@@ -35,10 +36,9 @@ internal sealed class BlockingQueries(TimeProvider time)
         await response.Body.WriteAsync(result.Body, call.Context.RequestAborted);
     }
 
-    private async Task<(ConsulView, ReadResult)> WaitAsync(ReadRoute route, ConsulView view, ReadResult result)
+    private async Task<(ConsulView, ReadResult)> WaitAsync(ReadRoute route, ConsulView view, ReadResult result, TimeSpan wait)
     {
         var (call, agent, begun) = (view.Call, view.Call.Runtime.Agent, time.GetTimestamp());
-        var wait = Wait(call.Query("wait"));
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(call.Context.RequestAborted,
             call.Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         while (true)

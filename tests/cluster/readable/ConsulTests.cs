@@ -145,6 +145,9 @@ public sealed class ConsulTests(ReadableCluster readable)
         Assert.Equal(400, Refusal(manager, "/v1/health/service/web?index=x").Status);
         Assert.Equal(400,
             Refusal(manager, "/v1/health/service/web?index=" + readable.Consul(manager, "/v1/catalog/nodes").Index + "&wait=soon").Status);
+        // Also with an index that is behind or ahead, which does not block.
+        Assert.Equal(400, Refusal(manager, "/v1/health/service/web?index=1&wait=soon").Status);
+        Assert.Equal(400, Refusal(manager, "/v1/health/service/web?index=999999999&wait=soon").Status);
         Assert.StartsWith("filter:", Refusal(manager, "/v1/health/service/web?filter=x").Text, StringComparison.Ordinal);
         Assert.Equal((404, "Unknown check ID \"none\". Ensure that the check ID is passed, not the check name."),
             Refusal(manager, "/v1/agent/check/pass/none", "-X", "PUT"));
