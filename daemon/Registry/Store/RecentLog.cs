@@ -8,10 +8,11 @@ namespace OverlayNet.Daemon.Registry.Store;
 internal sealed class RecentLog<T>(int capacity)
 {
     private readonly Lock _lock = new();
-    private readonly (long Revision, T Entry)[] _ring = new (long, T)[capacity];
+
+    // Grows on demand: each copy of the registry has a log, and never appends to it.
+    private readonly List<(long Revision, T Entry)> _ring = [];
     private TaskCompletionSource _appended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _first;
-    private int _count;
     private long _forgottenUpTo;
     private long _last;
 
@@ -20,8 +21,8 @@ internal sealed class RecentLog<T>(int capacity)
     {
         lock (_lock)
         {
-            Array.Clear(_ring);
-            (_first, _count) = (0, 0);
+            _ring.Clear();
+            _first = 0;
             _forgottenUpTo = _last = revision;
         }
     }
@@ -30,13 +31,14 @@ internal sealed class RecentLog<T>(int capacity)
     {
         lock (_lock)
         {
-            if (_count == capacity)
+            if (_ring.Count == capacity)
             {
                 _forgottenUpTo = Math.Max(_forgottenUpTo, _ring[_first].Revision);
+                _ring[_first] = (revision, entry);
                 _first = (_first + 1) % capacity;
-                _count--;
             }
-            _ring[(_first + _count++) % capacity] = (revision, entry);
+            else
+                _ring.Add((revision, entry));
             _last = revision;
         }
     }
@@ -71,11 +73,11 @@ internal sealed class RecentLog<T>(int capacity)
             if (fromRevision <= _forgottenUpTo)
                 return null;
             // Readers are nearly always at the end: search from there.
-            var index = _count;
+            var index = _ring.Count;
             while (index > 0 && _ring[(_first + index - 1) % capacity].Revision >= fromRevision)
                 index--;
-            var found = new List<T>(_count - index);
-            for (; index < _count; index++)
+            var found = new List<T>(_ring.Count - index);
+            for (; index < _ring.Count; index++)
                 found.Add(_ring[(_first + index) % capacity].Entry);
             return found;
         }
