@@ -1,4 +1,4 @@
-using System.Security.Cryptography;
+using System.IO.Hashing;
 using OverlayNet.Vip.Fence;
 
 namespace OverlayNet.UnitTests.Vip.Fence;
@@ -274,9 +274,7 @@ internal static class FenceModelEncoding
         writer.Record(world.Backup.Record);
         foreach (var node in order)
             writer.Node(world.Nodes[node]);
-        Span<byte> hash = stackalloc byte[32];
-        SHA256.HashData(writer.Written, hash);
-        return new UInt128(BitConverter.ToUInt64(hash), BitConverter.ToUInt64(hash[8..]));
+        return XxHash128.HashToUInt128(writer.Written);
     }
 
     private ref struct Writer(Span<byte> buffer, ReadOnlySpan<byte> place)
