@@ -113,7 +113,7 @@ public sealed partial class SnapshotFollower(
                 newest is null ? "Kernel state is left unchanged until a manager is reachable" : "The second copy is used instead");
         if (newest is null)
             return;
-        Publish(newest, _held);
+        Publish(newest);
         Log.Loaded(logger, newest.Revision, newest.Endpoints.Count);
     }
 
@@ -161,7 +161,7 @@ public sealed partial class SnapshotFollower(
         {
             _local = local;
             if (Synced)
-                Publish(_registry, _held);
+                Publish(_registry);
             Interlocked.Increment(ref _localVersion);
         }
     }
@@ -230,7 +230,7 @@ public sealed partial class SnapshotFollower(
             {
                 _confirmed.TrySetResult();
                 if (Twinned(_registry) is var twin && !ReferenceEquals(twin, _registry))
-                    Publish(twin, Volatile.Read(ref _held));
+                    Publish(twin);
                 await ReportIfAskedAsync(watchdog.Token);
                 continue;
             }
@@ -260,21 +260,31 @@ public sealed partial class SnapshotFollower(
                 watchdog.CancelAfter(Silence);
                 continue;
             }
-            var held = SnapshotProtection.StillHeld(Volatile.Read(ref _held), next, message.Changes ?? []);
-            if (known.Incarnation != next.Incarnation && report?.Accepted != true
-                && SnapshotProtection.Held(known.With([.. Held.Values]), next) is { IsEmpty: false } lost)
-            {
-                // A snapshot from disk may be months old, and says nothing about what runs on other nodes.
-                held = held.SetItems(lost.Where(entry => Confirmed.IsCompleted || entry.Value.NodeId == client.NodeId));
-                Log.Holding(logger, held.Count, next.Incarnation, next.Revision);
-            }
             Advancing?.Invoke(known, next);
-            Publish(next, held);
+            Advance(known, next, message.Changes ?? [], isReported: report?.Accepted == true);
             watchdog.CancelAfter(Silence);
             _wantsWhole = false;
             _confirmed.TrySetResult();
             _mustReport |= known.Incarnation == 0 && next.Incarnation > FirstIncarnation;
             await ReportIfAskedAsync(watchdog.Token);
+        }
+    }
+
+    /// <param name="isReported">The registry has accepted this node's report, so it lacks nothing that this node should keep.</param>
+    private void Advance(Snapshot known, Snapshot next, IReadOnlyList<RegistryChange> changes, bool isReported)
+    {
+        // Under the lock, or an endpoint that is retired meanwhile would return.
+        lock (_gate)
+        {
+            var held = SnapshotProtection.StillHeld(_held, next, changes);
+            if (known.Incarnation != next.Incarnation && !isReported
+                && SnapshotProtection.Held(known.With([.. _held.Values]), next) is { IsEmpty: false } lost)
+            {
+                // A snapshot from disk may be months old, and says nothing about what runs on other nodes.
+                held = held.SetItems(lost.Where(entry => Confirmed.IsCompleted || entry.Value.NodeId == client.NodeId));
+                Log.Holding(logger, held.Count, next.Incarnation, next.Revision);
+            }
+            Publish(next, held);
         }
     }
 
@@ -302,13 +312,14 @@ public sealed partial class SnapshotFollower(
         }
     }
 
-    private void Publish(Snapshot registry, ImmutableDictionary<string, Endpoint> held)
+    /// <param name="held">Null: unchanged.</param>
+    private void Publish(Snapshot registry, ImmutableDictionary<string, Endpoint>? held = null)
     {
         TaskCompletionSource changed;
         lock (_gate)
         {
             _registry = registry = Twinned(registry);
-            Volatile.Write(ref _held, held);
+            Volatile.Write(ref _held, held ??= _held);
             var local = _local;
             Volatile.Write(ref _current, new(() => local().ApplyTo(registry.With([.. held.Values]))));
             Synced = true;

@@ -135,6 +135,23 @@ public sealed class SnapshotFollowerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_held_endpoint_that_is_retired_while_a_change_arrives_stays_retired()
+    {
+        var stream = await Begin();
+        await stream.Send(Put(8, Endpoint("alive", NodeA, 11)));
+        await stream.Send(Put(9, Endpoint("dead", NodeA, 12)));
+        await stream.Send(new WatchMessage { Incarnation = 2, Revision = 7, Snapshot = With([]).ToContract() with { Incarnation = 2 } });
+        await Eventually.True(() => _follower.Held.ContainsKey("dead"));
+        _follower.Advancing += (_, _) => _follower.Retire("dead");
+
+        await stream.Send(Put(8, Endpoint("new", NodeB, 13)) with { Incarnation = 2 });
+
+        await Reach(8);
+        Assert.Contains("alive", _follower.Current.Endpoints.Keys);
+        Assert.DoesNotContain("dead", _follower.Current.Endpoints.Keys);
+    }
+
+    [Fact]
     public async Task It_stops_at_any_moment()
     {
         for (var sent = 0; sent < 20; sent++)
