@@ -66,6 +66,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
     {
         _prober.Start();
         _processes.Start();
+        var held = new HeldEndpoints(_nodeId, _registry, _follower, Standing, _events, _time, _logger);
         return
         [
             Supervisor.LoopAsync("process search", _processes.RunAsync, cancellation, _time),
@@ -75,7 +76,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             Supervisor.LoopAsync("draining flows", CountFlowsAsync, cancellation, _time),
             Supervisor.LoopAsync("passive signs", ReadSignsAsync, cancellation, _time),
             Supervisor.LoopAsync("listening address families", ReadFamiliesAsync, cancellation, _time),
-            Supervisor.LoopAsync("held endpoints", MindHeldAsync, cancellation, _time),
+            Supervisor.LoopAsync("held endpoints", held.RunAsync, cancellation, _time),
         ];
     }
 

@@ -48,7 +48,7 @@ public static class SnapshotProtection
 
     /// <summary>
     /// What is still to be held after a change: not what the registry has again, nor what somebody removed, nor what has lost its
-    /// node, network or service, nor what would share its address with a newcomer.
+    /// node, network or service, nor what would share its address with another endpoint or a service VIP.
     /// </summary>
     public static ImmutableDictionary<string, Endpoint> StillHeld(ImmutableDictionary<string, Endpoint> held, Snapshot next,
         IReadOnlyList<RegistryChange> changes)
@@ -63,8 +63,9 @@ public static class SnapshotProtection
             || !next.Networks.TryGetValue(e.NetworkId, out var network)
             || (e.ServiceId is { } service && !next.Services.ContainsKey(service))
             || next.EndpointsOf(network).Any(
-                other => other.Id != e.Id && (Same(other.Address4, e.Address4) || Same(other.Address6, e.Address6)))).Select(e => e.Id)
-                .ToList());
+                other => other.Id != e.Id && (Same(other.Address4, e.Address4) || Same(other.Address6, e.Address6)))
+            || next.ServicesOf(network).Any(other => Same(other.Vip4, e.Address4) || Same(other.Vip6, e.Address6)))
+            .Select(e => e.Id).ToList());
     }
 
     private static bool Same(System.Net.IPAddress? one, System.Net.IPAddress? other) => one is not null && one.Equals(other);

@@ -17,6 +17,9 @@ internal sealed class FakeManager : HttpMessageHandler
     /// <summary>Answers what is no watch stream; may throw.</summary>
     public Func<HttpRequestMessage, HttpStatusCode> Answer { get; set; } = _ => HttpStatusCode.OK;
 
+    /// <summary>The body of those answers.</summary>
+    public string Body { get; set; } = "{}";
+
     public RegistryClient Client() =>
         new(new HttpClient(this), new ManagerSelector(() => [Address], "n", () => Address, TimeProvider.System), TimeProvider.System);
 
@@ -37,7 +40,7 @@ internal sealed class FakeManager : HttpMessageHandler
     {
         if (request.RequestUri!.AbsolutePath != "/v1/watch")
             return Task.FromResult(
-                new HttpResponseMessage(Answer(request)) { RequestMessage = request, Content = new StringContent("{}") });
+                new HttpResponseMessage(Answer(request)) { RequestMessage = request, Content = new StringContent(Body) });
         var from = long.Parse(request.RequestUri.Query.Split('=', '&')[1], System.Globalization.CultureInfo.InvariantCulture);
         var pipe = new Pipe();
         _streams.Writer.TryWrite(new WatchStream(from, pipe.Writer));

@@ -56,6 +56,15 @@ public sealed class SnapshotProtectionTests
         Assert.False(SnapshotProtection.StillHeld(held, Restored([Endpoint("newcomer", NodeA, 13)]), []).ContainsKey("e3"));
     }
 
+    [Fact]
+    public void An_endpoint_whose_address_has_become_a_service_VIP_is_held_no_longer()
+    {
+        var held = SnapshotProtection.Held(With(Four), Restored([]));
+        var next = With([], services: [Service() with { Vip4 = Four[1].Address4, Vip6 = Four[2].Address6 }]);
+
+        Assert.Equal(["e1", "e4"], SnapshotProtection.StillHeld(held, next, []).Keys.Order(StringComparer.Ordinal));
+    }
+
     private static Endpoint Tagged(string id, int host) =>
         Endpoint(id, NodeA, host) with { Labels = new Dictionary<string, string> { ["tag"] = "gray" } };
 
