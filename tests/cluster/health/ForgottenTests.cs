@@ -44,6 +44,9 @@ public sealed class ForgottenTests
         }, TimeSpan.FromSeconds(40), () => manager.Log);
         Wait.Until("the dead one is let go", () => api.Backends("web").Count == 3, TimeSpan.FromSeconds(40),
             () => api.Backends("web").ToJsonString());
+        // The API shows what the node is about to apply. A route is removed last, after the balancer has stopped using it.
+        Wait.Until("the node has applied that", () => Commands.In(client.Node.NetworkNamespace("app"), "ip", "neigh", "show", "nud",
+            "permanent", "to", others[2].Address!).Succeeded().Text.Length == 0);
         var result = steady.Finish();
         Assert.Contains("web2", result.Backends.Keys);
         Assert.Equal(30, client.Ask("http://web/", 30).Count);
