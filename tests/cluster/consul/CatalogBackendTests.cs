@@ -14,9 +14,11 @@ public sealed class CatalogBackendTests
         manager.Cli("network", "create", "other");
         var (web, stranger) = (cluster.Attach("web1", cluster.Nodes[1], "app"), cluster.Attach("stranger", manager, "other"));
         web.Serve(80);
+        // A backend that has passed again is 'recovering' for the default ramp of 30 s.
+        var timeout = TimeSpan.FromSeconds(60);
         void Until(params string[] states) => Wait.Until($"the backend is {states[0]}", () => states.Contains(
             string.Join(' ', manager.CliJson("service", "backends", "web").AsArray().Select(one => one!["state"]))),
-            seen: () => manager.Cli("service", "backends", "web").Output + agent.Get("agent/checks"));
+            timeout, () => manager.Cli("service", "backends", "web").Output + agent.Get("agent/checks"));
 
         agent.Register($"{{'Name':'web','ID':'a','Address':'{web.Address}','Port':80," +
             "'Checks':[{'HTTP':'http://localhost/','Interval':'1s'},{'CheckID':'ready','TTL':'10m','Status':'passing'}]}");
