@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.InteropServices;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Harness;
 
@@ -18,6 +19,9 @@ public sealed class SystemdMachine : IDisposable
     private readonly string[] _groups;
     private readonly List<BackgroundProcess> _started = [];
     private readonly BackgroundProcess _nspawn;
+    private readonly PosixSignalRegistration _onTerm;
+    private readonly Lock _disposing = new();
+    private bool _disposed;
 
     /// <param name="isHost">With an underlay, as a host has one; else a container that has a loopback and nothing more.</param>
     /// <param name="suite">Its Debian.</param>
@@ -46,6 +50,8 @@ public sealed class SystemdMachine : IDisposable
                 Path.GetFileName(_directory), "--register=no", "--keep-unit", "--private-network",
             "--capability=all", "--system-call-filter=bpf perf_event_open @keyring", "--console=pipe", "--boot", "--",
             "--log-target=console");
+        // The runner stops a test process with SIGTERM, which would leave the machine running and mounted.
+        _onTerm = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Dispose());
         Wait.Until("systemd is up", () => Leader is not null && Run("systemctl", "is-system-running").Text is "running" or "degraded",
             TimeSpan.FromSeconds(120), () => _nspawn.Output);
         // The underlay, and a way out of it.
@@ -103,7 +109,21 @@ public sealed class SystemdMachine : IDisposable
 
     public void Dispose()
     {
-        _started.ForEach(program => program.Dispose());
+        // The process exits when the signal handler returns, so the handler must wait for a test that is already disposing.
+        lock (_disposing)
+        {
+            if (_disposed)
+                return;
+            _disposed = true;
+            Remove();
+            _onTerm.Dispose();
+        }
+    }
+
+    private void Remove()
+    {
+        foreach (var program in _started.ToArray())
+            program.Dispose();
         if (Leader is { } leader)
         {
             // Power off at once: systemd as pid 1 does so on this signal (SIGRTMIN+14).
