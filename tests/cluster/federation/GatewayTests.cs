@@ -52,17 +52,27 @@ public sealed class GatewayTests
     internal static string UseGateways(Sites sites)
     {
         var (home, other) = (sites[1], sites[2]);
-        foreach (var (site, gateway) in new[] { (home, home.Nodes[^1]), (other, other.Manager) }.Where(one => one.Item1.Nodes.Count > 1))
-            site.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", gateway.Name);
         Sites.Cut(home.Nodes, [other.Server.Node], "meta l4proto udp");
         Sites.Cut(home.Nodes.SkipLast(1), [other.Manager], "meta l4proto udp");
         // A key rotation would wait three minutes for the sessions from before the cut to end.
         foreach (var node in new[] { home.Manager, other.Server.Node })
             EncryptedCluster.DeleteDevices(node);
-        foreach (var (node, far) in home.Nodes.Select(one => (one, other.Server.Node)).Append((other.Server.Node, home.Manager)))
-            Wait.Until("a gateway is used", () => (string?)node.CliJson("peer", "ls")[0]!["ways"]![far.Name] == "gateway", Limit);
+        // Gateways come after the outage. A route that answered before it could be chosen first and withdrawn later.
+        UntilRoutes([home.Manager], other.Server.Node, "none");
+        foreach (var (site, gateway) in new[] { (home, home.Nodes[^1]), (other, other.Manager) }.Where(one => one.Item1.Nodes.Count > 1))
+            site.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", gateway.Name);
+        UntilRoutes(home.Nodes, other.Server.Node, "gateway");
+        UntilRoutes([other.Server.Node], home.Manager, "gateway");
         var vip = home.Client.Exec("dig", "+short", "web-dc2").Text;
         Eavesdropper.UntilEcho(home.Client, vip);
         return vip;
+    }
+
+    /// <summary>Waits until each node's route to a node of its peer is direct, gateway or none.</summary>
+    internal static void UntilRoutes(IEnumerable<ClusterNode> from, ClusterNode to, string route)
+    {
+        foreach (var node in from)
+            Wait.Until($"the route from {node.Name} to {to.Name} is {route}",
+                () => (string?)node.CliJson("peer", "ls")[0]!["ways"]![to.Name] == route, Limit);
     }
 }

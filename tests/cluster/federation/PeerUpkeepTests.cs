@@ -59,12 +59,13 @@ public sealed class PeerUpkeepTests
         var (home, other) = (sites[1], sites[2].Server.Node);
         if (byGateway)
         {
-            sites[2].Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", sites[2].Manager.Name);
             Sites.Cut(home.Nodes, [other], "meta l4proto udp");
             // Its sessions from before the cut would last for three more minutes.
             EncryptedCluster.DeleteDevices(other);
-            foreach (var node in home.Nodes)
-                Wait.Until("a gateway is used", () => (string?)node.CliJson("peer", "ls")[0]!["ways"]![other.Name] == "gateway", Limit);
+            // The gateway comes after the outage. A route that answered before it could be chosen first and withdrawn later.
+            GatewayTests.UntilRoutes(home.Nodes, other, "none");
+            sites[2].Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", sites[2].Manager.Name);
+            GatewayTests.UntilRoutes(home.Nodes, other, "gateway");
         }
         var (away, vip) = (home.Nodes[stopped == "manager" ? 0 : 1], home.Client.Exec("dig", "+short", "web-dc2").Text);
         using var traffic = Traffic(home.Server, vip);
