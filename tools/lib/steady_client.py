@@ -64,6 +64,8 @@ def main():
             ok += 1
         except (OSError, http.client.HTTPException) as error:
             errors.append(f"{time.strftime('%H:%M:%S')} {type(error).__name__}: {error}")
+            if ok == 0 and len(errors) == 1:
+                print(f"the first request failed: {errors[0]}", flush=True)
         slowest = max(slowest, time.monotonic() - started)
         if ok == 1 and not errors:
             print("running", flush=True)
