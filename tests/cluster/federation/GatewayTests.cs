@@ -58,21 +58,13 @@ public sealed class GatewayTests
         foreach (var node in new[] { home.Manager, other.Server.Node })
             EncryptedCluster.DeleteDevices(node);
         // Gateways come after the outage. A route that answered before it could be chosen first and withdrawn later.
-        UntilRoutes([home.Manager], other.Server.Node, "none");
+        Sites.UntilRoutes([home.Manager], other.Server.Node, "none");
         foreach (var (site, gateway) in new[] { (home, home.Nodes[^1]), (other, other.Manager) }.Where(one => one.Item1.Nodes.Count > 1))
             site.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", gateway.Name);
-        UntilRoutes(home.Nodes, other.Server.Node, "gateway");
-        UntilRoutes([other.Server.Node], home.Manager, "gateway");
+        Sites.UntilRoutes(home.Nodes, other.Server.Node, "gateway");
+        Sites.UntilRoutes([other.Server.Node], home.Manager, "gateway");
         var vip = home.Client.Exec("dig", "+short", "web-dc2").Text;
         Eavesdropper.UntilEcho(home.Client, vip);
         return vip;
-    }
-
-    /// <summary>Waits until each node's route to a node of its peer is direct, gateway or none.</summary>
-    internal static void UntilRoutes(IEnumerable<ClusterNode> from, ClusterNode to, string route)
-    {
-        foreach (var node in from)
-            Wait.Until($"the route from {node.Name} to {to.Name} is {route}",
-                () => (string?)node.CliJson("peer", "ls")[0]!["ways"]![to.Name] == route, Limit);
     }
 }

@@ -63,9 +63,9 @@ public sealed class PeerUpkeepTests
             // Its sessions from before the cut would last for three more minutes.
             EncryptedCluster.DeleteDevices(other);
             // The gateway comes after the outage. A route that answered before it could be chosen first and withdrawn later.
-            GatewayTests.UntilRoutes(home.Nodes, other, "none");
+            Sites.UntilRoutes(home.Nodes, other, "none");
             sites[2].Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", sites[2].Manager.Name);
-            GatewayTests.UntilRoutes(home.Nodes, other, "gateway");
+            Sites.UntilRoutes(home.Nodes, other, "gateway");
         }
         var (away, vip) = (home.Nodes[stopped == "manager" ? 0 : 1], home.Client.Exec("dig", "+short", "web-dc2").Text);
         using var traffic = Traffic(home.Server, vip);

@@ -17,8 +17,7 @@ public sealed record Site(string Name, IReadOnlyList<ClusterNode> Nodes, Contain
         () => Ask(host, family) == by.Server.Name, TimeSpan.FromSeconds(90), () => Manager.TryCli("peer", "ls").Output + Manager.Log);
 
     /// <summary>How the client's node reaches that of the other site's server.</summary>
-    public void UntilWay(Site to, string way) => Wait.Until($"the way to {to.Name} is {way}", () => Manager.CliJson("peer", "ls").AsArray()
-        .Any(peer => (string?)peer!["ways"]![to.Server.Node.Name] == way), TimeSpan.FromSeconds(90));
+    public void UntilWay(Site to, string way) => Sites.UntilRoutes([Manager], to.Server.Node, way);
 }
 
 /// <summary>
@@ -63,6 +62,15 @@ public sealed class Sites : IDisposable
         foreach (var (node, from) in nodes.SelectMany(node => others.SelectMany(other => new[] { (node, other), (other, node) })))
             Commands.In(node.Netns, "nft", "add table ip cut; add chain ip cut in { type filter hook input priority 0; };" +
                 $"add rule ip cut in ip saddr {from.Address} {what} drop").Succeeded();
+    }
+
+    /// <summary>Waits until each node's route to a node of a peer is direct, gateway or none.</summary>
+    public static void UntilRoutes(IEnumerable<ClusterNode> from, ClusterNode to, string route)
+    {
+        foreach (var node in from)
+            Wait.Until($"the route from {node.Name} to {to.Name} is {route}",
+                () => node.CliJson("peer", "ls").AsArray().Any(peer => (string?)peer!["ways"]![to.Name] == route),
+                TimeSpan.FromSeconds(90));
     }
 
     public void Heal()
