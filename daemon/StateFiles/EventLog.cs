@@ -13,17 +13,17 @@ namespace OverlayNet.Daemon.StateFiles;
 /// </summary>
 /// <remarks>
 /// A thread of its own writes: a disk that hangs or is full holds up nobody. What it does not take is kept and tried again; a crash
-/// may lose the newest.
+/// may lose the newest. Anyone can cause refusals, so they never make a file full: each file takes a quota of them, and the rest goes to
+/// an overflow log with its own rotation.
 /// </remarks>
 public sealed class EventLog : IDisposable
 {
     public const string FileName = "events.ndjson";
 
     /// <summary>Who wrote what to the registry, and what was refused to whom.</summary>
-    public const string AuditFileName = "audit.ndjson";
+    public const string AuditFileName = "audit.ndjson", AuditKind = "audit";
 
     private readonly string _path;
-    private readonly string _node;
     private readonly long _maxBytes;
     private readonly TimeProvider _time;
     private static readonly TimeSpan Retry = TimeSpan.FromSeconds(1), Patience = TimeSpan.FromSeconds(2);
@@ -39,13 +39,24 @@ public sealed class EventLog : IDisposable
     private TaskCompletionSource _appended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _sequence;
 
-    private EventLog(string path, string node, long maxBytes, TimeProvider time)
+    // Refusals that the current file has, and those that were meant for it, whether queued, written or over the quota.
+    private long _refusedBytes, _refusedBytesOffered;
+
+    // Null in an overflow log.
+    private readonly Lazy<EventLog>? _overflow;
+
+    private EventLog(string path, string node, long maxBytes, TimeProvider time, bool isOverflow = false)
     {
         _path = path;
-        _node = node;
+        Node = node;
         _maxBytes = maxBytes;
         _time = time;
         _sequence = Math.Max(LastSequence(Older), LastSequence(path));
+        if (!isOverflow)
+        {
+            _overflow = new(() => new(Path.ChangeExtension(path, ".refused.ndjson"), Node, maxBytes, time, isOverflow: true));
+            _refusedBytesOffered = _refusedBytes = Lines(path).Where(IsRefusal).Sum(refusal => (long)LineOf(refusal).Length);
+        }
         _file = OpenToAppend(path);
         DropTornLine();
         _writer = Supervisor.Thread("events", Write, () => _stopping);
@@ -55,29 +66,38 @@ public sealed class EventLog : IDisposable
     /// <summary>The state directory that it is in.</summary>
     public string StateDirectory => Path.GetDirectoryName(_path)!;
 
+    /// <summary>The name of this node, in every event.</summary>
+    public string Node { get; set; }
+
     private string Older => _path + ".1";
 
-    /// <param name="node">The name of this node, in every event.</param>
-    /// <param name="maxBytes">Two files of at most this size are kept.</param>
+    /// <param name="maxBytes">Two files of this size are kept, each with an eighth more for refusals.</param>
     public static EventLog Open(string stateDirectory, string node, TimeProvider? time = null, long maxBytes = 8 << 20,
         string fileName = FileName) =>
             new(Path.Combine(stateDirectory, fileName), node, maxBytes, time ?? TimeProvider.System);
 
     public ClusterEvent Append(string kind, string action, string name, string message = "", long revision = 0)
     {
+        var recorded = new ClusterEvent
+        {
+            Sequence = 0,
+            Time = _time.GetUtcNow(),
+            Node = Node,
+            Kind = kind,
+            Action = action,
+            Object = name,
+            Message = message,
+            Revision = revision,
+        };
+        var isOverQuota = IsRefusal(recorded) && Interlocked.Add(ref _refusedBytesOffered, LineOf(recorded).Length) > _maxBytes / 8;
+        return (isOverQuota ? _overflow!.Value : this).Enqueue(recorded);
+    }
+
+    private ClusterEvent Enqueue(ClusterEvent unnumbered)
+    {
         lock (_lock)
         {
-            var recorded = new ClusterEvent
-            {
-                Sequence = ++_sequence,
-                Time = _time.GetUtcNow(),
-                Node = _node,
-                Kind = kind,
-                Action = action,
-                Object = name,
-                Message = message,
-                Revision = revision,
-            };
+            var recorded = unnumbered with { Sequence = ++_sequence };
             _waiting.Enqueue(recorded);
             if (_waiting.Count > MostWaiting)
                 _waiting.Dequeue();
@@ -124,6 +144,8 @@ public sealed class EventLog : IDisposable
     {
         _stopping = true;
         _wake.Set();
+        if (_overflow is { IsValueCreated: true })
+            _overflow.Value.Dispose();
         // A disk that hangs must not hold up the daemon's end.
         if (!_writer.Join(Patience))
             return;
@@ -184,9 +206,12 @@ public sealed class EventLog : IDisposable
             var before = _file.Length;
             try
             {
-                _file.Write([.. JsonSerializer.SerializeToUtf8Bytes(recorded, OverlayNetJson.Default.ClusterEvent), (byte)'\n']);
+                var line = LineOf(recorded);
+                _file.Write(line);
                 _file.Flush();
-                if (_file.Length >= _maxBytes)
+                if (IsRefusal(recorded))
+                    _refusedBytes += line.Length;
+                if (_file.Length - _refusedBytes >= _maxBytes)
                     Rotate();
                 return true;
             }
@@ -199,6 +224,13 @@ public sealed class EventLog : IDisposable
             }
         }
     }
+
+    /// <summary>An audit entry begins with its HTTP status.</summary>
+    private bool IsRefusal(ClusterEvent entry) => _overflow is not null
+        && (entry.Kind == AuditKind ? entry.Message is ['4' or '5', ..] : entry.Action.EndsWith("-refused", StringComparison.Ordinal));
+
+    private static byte[] LineOf(ClusterEvent entry) =>
+        [.. JsonSerializer.SerializeToUtf8Bytes(entry, OverlayNetJson.Default.ClusterEvent), (byte)'\n'];
 
     private static IEnumerable<ClusterEvent> Lines(string path)
     {
@@ -256,6 +288,7 @@ public sealed class EventLog : IDisposable
         try
         {
             FileOps.Rename(_path, Older);
+            Volatile.Write(ref _refusedBytesOffered, _refusedBytes = 0);
         }
         finally
         {

@@ -44,6 +44,28 @@ public sealed class EventLogTests : IDisposable
         Assert.Equal([(1L, "a"), (2L, "b")], again.Since(0).Select(e => (e.Sequence, e.Object)));
     }
 
+    [Theory]
+    [InlineData(EventLog.AuditKind, "POST", "403 forbidden by anonymous")]
+    [InlineData("node", "join-refused", "invalid token")]
+    public void Refusals_never_push_other_entries_out_also_across_restarts(string kind, string action, string message)
+    {
+        const long maxBytes = 4000;
+        for (var run = 0; run < 20; run++)
+        {
+            using var log = Open(maxBytes);
+            log.Append(EventLog.AuditKind, "POST", $"change{run}", "201 by local");
+            for (var i = 0; i < 200; i++)
+                log.Append(kind, action, $"refused{run}-{i}", message);
+        }
+
+        var kept = EventLog.ReadFrom(_directory.Path).Select(entry => entry.Object).ToList();
+        Assert.All(Enumerable.Range(0, 20), run => Assert.Contains($"change{run}", kept));
+        Assert.Contains("refused0-0", kept);
+        Assert.Contains(Directory.GetFiles(_directory.Path, "events.refused.ndjson*"),
+            file => File.ReadAllText(file).Contains("refused19-199"));
+        Assert.InRange(Directory.GetFiles(_directory.Path).Sum(file => new FileInfo(file).Length), 0, 4 * maxBytes);
+    }
+
     [Fact]
     public void OldEventsGoWhenTheFilesAreFull()
     {
