@@ -31,7 +31,7 @@ internal static class CachedStateStream
             throw Refuse.Unavailable("this node has not yet received the cluster state");
         var response = call.Context.Response;
         response.ContentType = "application/x-ndjson";
-        using var ends = call.UntilAbortedOrStopping();
+        using var ends = call.BeginStream();
         try
         {
             for (Snapshot? sent = null; ;)

@@ -29,7 +29,7 @@ internal static class ClusterEvents
         var agent = daemon.RequireAgent();
         var response = call.Context.Response;
         response.ContentType = "application/x-ndjson";
-        using var ends = call.UntilAbortedOrStopping();
+        using var ends = call.BeginStream();
         var managers = agent.Follower.Current.Managers.Where(n => n.Id != agent.Membership.NodeId)
             .ToList();
         var kept = await Task.WhenAll(managers.Select(manager => KeptOfAsync(daemon.PeerHttp, manager, since, ends.Token)));

@@ -23,7 +23,7 @@ internal static class EventStream
         if (!call.Flag("follow"))
             return;
         // An open stream must not hold up the daemon's stop.
-        using var ends = call.UntilAbortedOrStopping();
+        using var ends = call.BeginStream();
         try
         {
             await foreach (var entry in events.FollowAsync(kept.Count > 0 ? kept[^1].Sequence : events.Last, ends.Token))

@@ -102,7 +102,7 @@ internal static class HealthRoutes
     {
         call.MayActFor(call.Route("id"));
         // An open wait must not hold up the daemon's stop.
-        using var ends = call.UntilAbortedOrStopping();
+        using var ends = call.BeginStream();
         ProbeTasks tasks;
         try
         {
@@ -110,7 +110,7 @@ internal static class HealthRoutes
         }
         catch (OperationCanceledException) when (!call.Aborted.IsCancellationRequested)
         {
-            throw Refuse.Unavailable("this manager is stopping");
+            throw Refuse.Unavailable(call.IsRevoked ? "the node was removed or demoted" : "this manager is stopping");
         }
         await call.AnswerAsync(tasks, Default.ProbeTasks);
     }

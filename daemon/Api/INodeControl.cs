@@ -41,9 +41,10 @@ internal interface INodeControl : ILocalNode
     /// <summary>Ends the membership and takes everything of it out of the kernel and off the disk. What speaks against it is said before
     /// anything is changed.</summary>
     /// <param name="force">Also as the only manager of other nodes, or when no manager answers.</param>
+    /// <param name="warn">Told what the operator must know afterwards, or null.</param>
     /// <returns>What is left to do elsewhere; null: nothing.</returns>
     /// <exception cref="RegistryException">Refused; the node is a member as before.</exception>
-    Task<ErrorBody?> LeaveAsync(bool force, CancellationToken cancellation);
+    Task<ErrorBody?> LeaveAsync(bool force, Action<string?> warn, CancellationToken cancellation);
 
     /// <summary>Puts a backup in the place of this manager's registry, or makes this machine, a member of nothing, the first manager of the
     /// cluster in the backup.</summary>

@@ -32,6 +32,7 @@ internal static class ManagerDutyRoutes
             if (call.Caller.NodeId != request.NodeId)
                 throw Refuse.Forbidden(call.By, "a manager can request etcd membership only for itself",
                     "send the request from the manager that is joining");
+            await call.Part.EtcdVersions.RequireAsync(Resolve.Node(call.Current, request.NodeId).Name, request.EtcdVersion, call.Aborted);
             await call.AnswerAsync(await call.Part.Store.AddMemberAsync(request, call.Aborted), Default.StoreJoinResponse);
         }, Default.StoreJoinRequest, Default.StoreJoinResponse),
         new(Post, "/v1/tokens/role", Access.Read, "Internal: look up the role of a join token without using it", async call =>
@@ -45,16 +46,13 @@ internal static class ManagerDutyRoutes
             null, OverlayNetJson.Default.ClusterEvent, ContentType: "application/x-ndjson",
             Query: [new("since", "only events after this sequence number, or within a duration such as 10m"),
                 new("follow", "true: keep streaming new events", IsFlag: true)]),
-        new(Post, "/v1/nodes/{ref}/promote", Access.Manage, "Promote a worker to manager", call => SetRoleAsync(call, NodeRole.Manager),
-            null, OverlayNetJson.Default.Node),
+        new(Post, "/v1/nodes/{ref}/promote", Access.Manage, "Promote a worker to manager", PromoteAsync, null, OverlayNetJson.Default.Node),
         new(Get, "/v1/nodes/{ref}/promotion", Access.Manage, "Check that a worker can be promoted, and change nothing", async call =>
         {
             var node = Resolve.Node(call.Current, call.Route("ref"));
             await call.Part.CheckPromotionAsync(node, call.Aborted);
             await call.AnswerAsync(node, OverlayNetJson.Default.Node);
         }, null, OverlayNetJson.Default.Node),
-        new(Post, "/v1/nodes/{ref}/demote", Access.Manage, "Demote a manager to worker", call => SetRoleAsync(call, NodeRole.Worker),
-            null, OverlayNetJson.Default.Node),
         new(Post, "/v1/nodes/{id}/certificate", Access.OwnNode, "Internal: issue a certificate for a node's current role", CertificateAsync,
             Default.CertificateRequestBody, Default.CertificateResponse),
         new(Post, "/v1/nodes/{id}/assert", Access.OwnNode, "Internal: re-register a node's endpoints after a restore", async call =>
@@ -71,14 +69,12 @@ internal static class ManagerDutyRoutes
         }, Default.AssertRequest, Default.AssertResponse),
     ];
 
-    private static async Task SetRoleAsync(ApiCall call, NodeRole role)
+    private static async Task PromoteAsync(ApiCall call)
     {
         var node = Resolve.Node(call.Current, call.Route("ref"));
-        if (role == NodeRole.Worker)
-            await call.Part.CheckDemotionAsync(node, call.Aborted);
-        else
-            await call.Part.CheckPromotionAsync(node, call.Aborted);
-        await call.AnswerAsync(await call.Registry.Nodes.SetRoleAsync(node.Id, role, call.By, call.Aborted), OverlayNetJson.Default.Node);
+        await call.Part.CheckPromotionAsync(node, call.Aborted);
+        await call.AnswerAsync(await call.Registry.Nodes.SetRoleAsync(node.Id, NodeRole.Manager, call.By, call.Aborted),
+            OverlayNetJson.Default.Node);
     }
 
     private static async Task CertificateAsync(ApiCall call)

@@ -68,8 +68,6 @@ internal static class ManagerRoutes
             call => call.AnswerAsync(Resolve.Node(call.Current, call.Route("ref")), Default.Node), null, Default.Node),
         new(Patch, "/v1/nodes/{ref}", Access.Manage, "Change a node's availability or labels", UpdateNodeAsync,
             Default.NodeUpdateRequest, Default.Node),
-        new(Delete, "/v1/nodes/{ref}", Access.Manage, "Remove a node and the endpoints on it", RemoveNodeAsync, null, Default.Node,
-            Query: [new("force", "true: remove the node even if its daemon is running or it has endpoints", IsFlag: true)]),
         new(Post, "/v1/nodes/{ref}/tunnel/rotate", Access.Manage, "Ask a node to replace its WireGuard key",
             async call =>
                 await call.AnswerAsync(await call.Registry.Nodes.RetireKeyAsync(call.Route("ref"), call.By, call.Aborted), Default.Node),
@@ -77,6 +75,7 @@ internal static class ManagerRoutes
         new(Post, "/v1/nodes/{id}/heartbeat", Access.OwnNode, "Internal: send a node's heartbeat", HeartbeatAsync,
             Default.HeartbeatRequest, Default.HeartbeatResponse, Quiet: true),
 
+        .. DepartureRoutes.All,
         .. ReserveRoutes.All,
         RegistrationRoutes.Change,
         .. VipRoutes.All,
@@ -276,10 +275,6 @@ internal static class ManagerRoutes
             await call.Registry.Nodes.UpdateAsync(call.Route("ref"), request, call.By, call.Aborted),
             Default.Node);
     }
-
-    private static async Task RemoveNodeAsync(ApiCall call) => await call.AnswerAsync(
-        await call.Registry.Nodes.RemoveAsync(call.Route("ref"), call.Flag("force"), call.By, call.Aborted),
-        Default.Node);
 
     private static async Task HeartbeatAsync(ApiCall call)
     {

@@ -44,7 +44,7 @@ internal static class NodeRoutes
         }, Default.JoinClusterRequest, Default.StatusReport),
         new(Post, "/v1/leave", Access.Local, "Leave the cluster and remove its networks and state from this host", async call =>
         {
-            if (await daemon.LeaveAsync(call.Flag("force"), call.Aborted) is { } left)
+            if (await daemon.LeaveAsync(call.Flag("force"), call.Warn, call.Aborted) is { } left)
                 await ApiCall.WriteAsync(call.Context.Response, left, Default.ErrorBody, StatusCodes.Status200OK);
             else
                 call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
@@ -60,6 +60,7 @@ internal static class NodeRoutes
         new(Post, "/v1/restore", Access.Local, "Restore the cluster state from a backup", async call =>
         {
             var request = await call.BodyAsync(ManagersJson.Default.RestoreRequest, strict: true);
+            call.Audit.Detail = $"{(request.DryRun ? "dry run of " : "")}file {request.File}";
             await call.AnswerAsync(await daemon.RestoreAsync(request, call.Aborted), ManagersJson.Default.StepsReport);
         }, ManagersJson.Default.RestoreRequest, ManagersJson.Default.StepsReport),
         new(Post, "/v1/recover", Access.Local, "Recover a cluster that has lost quorum, from this surviving manager", async call =>

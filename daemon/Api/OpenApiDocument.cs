@@ -110,7 +110,7 @@ internal static partial class OpenApiDocument
         var success = route.Success == StatusCodes.Status204NoContent
             ? new JsonObject { ["description"] = "The request succeeded. The response has no body." }
             : Content("The request succeeded.", route.ContentType, Reference(route.Response, schemas));
-        var headers = success["headers"] = new JsonObject { ["Warning"] = Header("names a query parameter that had no effect") };
+        var headers = success["headers"] = new JsonObject { ["Warning"] = Header("299: a query parameter had no effect; 199: advice") };
         if (ConditionalRequest.HasTag(route.Response?.Type) && route.Method != "DELETE")
             headers["ETag"] = Header("the object's version, for If-Match");
         var responses = new JsonObject { [Registry.Names.Text(route.Success)] = success };

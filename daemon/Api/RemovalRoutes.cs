@@ -6,8 +6,8 @@ using static OverlayNet.Contracts.OverlayNetJson;
 namespace OverlayNet.Daemon.Api;
 
 /// <summary>
-/// A node's own way out, and what would speak against a removal, without removing anything: a command on several objects asks for each
-/// before it touches the first.
+/// What would speak against a removal, without removing anything: a command on several objects asks for each before it touches the
+/// first.
 /// </summary>
 internal static class RemovalRoutes
 {
@@ -16,12 +16,6 @@ internal static class RemovalRoutes
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [
-        new("POST", "/v1/nodes/{id}/leave", Access.OwnNode, "Internal: remove the calling node from the cluster", async call =>
-        {
-            call.MayActFor(call.Route("id"));
-            await call.AnswerAsync(await call.Registry.Nodes.RemoveAsync(call.Route("id"), force: true, call.By, call.Aborted),
-                Default.Node);
-        }, null, Default.Node),
         new("GET", "/v1/networks/{ref}/removal", Access.Manage, "Check whether a network can be removed, without removing it",
             call => call.AnswerAsync(call.Registry.Networks.CheckRemoval(call.Route("ref")), Default.Network), null, Default.Network),
         new("GET", "/v1/services/{ref}/removal", Access.Manage, "Check whether a service can be removed, without removing it",

@@ -107,7 +107,7 @@ internal static class VipRoutes
         response.ContentType = "application/x-ndjson";
         call.Context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
         // As with the registry's watch: an open one must not hold up the daemon's stop.
-        using var ends = call.UntilAbortedOrStopping();
+        using var ends = call.BeginStream();
         try
         {
             await foreach (var item in call.Registry.VipLeases.WatchAsync(node, call.Number("after"), ends.Token))

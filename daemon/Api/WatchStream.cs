@@ -21,12 +21,14 @@ internal static class WatchStream
         await RefuseDivergedAsync(call, from);
         var incarnation = call.Number("incarnation") ?? call.Current.Incarnation;
         // An open watch must not hold up the daemon's stop.
-        using var ends = call.UntilAbortedOrStopping();
+        using var ends = call.BeginStream();
         // An agent's copy without a history came through an earlier release, which drops the kinds of objects that it does not know.
         var isPartial = context.Request.Headers.ContainsKey(Protocol.ManagersHeader)
             && string.IsNullOrEmpty(context.Request.Headers[Protocol.HistoryHeader]);
         IAsyncEnumerable<ReadOnlyMemory<byte>> Lines(PendingKeepalive? keepalive) => call.Registry.Replica.Feed.ReadAsync(
-            from is null or < 0 ? null : from, incarnation, call.Services.Time, ends.Token, isPartial, keepalive);
+            from is null or < 0 ? null : from, incarnation, call.Services.Time, ends.Token, isPartial, keepalive, LastRevision);
+        // A removed node learns of its removal, and of nothing after it. A demoted one opens its watch again, as a worker.
+        long? LastRevision() => call.IsRevoked ? call.Registry.Replica.ChangedAt(Keys.RemovedNodePrefix + call.Caller.NodeId) : null;
         try
         {
             if (context.Request.Headers.Upgrade == Protocol.WatchWithHeartbeats

@@ -11,4 +11,10 @@ public static class ErrorCodes
 
     /// <summary>A restore or rollback lost the node's membership. Unlike a removed node, it can join again with its containers.</summary>
     public const string NodeUnadmitted = "node-unadmitted";
+
+    /// <summary>The remaining managers would have no majority.</summary>
+    public const string NoQuorum = "no-quorum";
+
+    /// <summary>A manager cannot leave yet, because others are still joining or leaving. Nothing was changed.</summary>
+    public const string ManagersNotReady = "managers-not-ready";
 }

@@ -63,6 +63,9 @@ public sealed record StoreJoinRequest
     /// <summary>The newest incarnation of the registry that the new manager knows of: a place in an older one is none. 0:
     /// unknown.</summary>
     public long Incarnation { get; init; }
+
+    /// <inheritdoc cref="JoinRequest.EtcdVersion"/>
+    public string? EtcdVersion { get; init; }
 }
 
 public sealed record StoreJoinResponse

@@ -43,6 +43,9 @@ public static class Protocol
     /// <summary>Begins a line of such a stream that answers a heartbeat. With nothing behind it: ask by POST, and hear why not.</summary>
     public const char HeartbeatAnswer = '!';
 
+    /// <summary>The code of a Warning header (RFC 7234 section 5.5) whose text the CLI shows to the operator.</summary>
+    public const int OperatorWarning = 199;
+
     /// <summary>The name of the peer that a request is for: a manager passes it on.</summary>
     public const string DcHeader = "X-OverlayNet-Dc";
 

@@ -278,6 +278,9 @@ public sealed record JoinRequest
     /// <summary>The machine can run a member of the store, as managers do.</summary>
     public bool HasEtcd { get; init; }
 
+    /// <summary>Of the machine's etcd, such as 3.5.16; null from an earlier release.</summary>
+    public string? EtcdVersion { get; init; }
+
     /// <inheritdoc cref="JoinClusterRequest.Witness"/>
     public bool Witness { get; init; }
 

@@ -33,8 +33,8 @@ internal sealed class RecoveryFindings(
         // Joining again comes first, and usually repairs the store as well.
         var joinsAgain = (lockout is not null && (HasOtherManager || manager?.Store.HasData == true))
             || agent.Heartbeat.IsNodeRemoved || agent.Registry.Session is { IsCopy: true };
-        return [.. new[] { lockout ?? Expiry(), manager is null ? null : Store(manager, joinsAgain), Report() }.OfType<Finding>(),
-            .. manager is null || joinsAgain ? [] : OfCluster(manager), .. Conflicts().Distinct()];
+        return [.. new[] { lockout ?? Expiry(), manager is null ? null : Departing() ?? Store(manager, joinsAgain), Report() }
+            .OfType<Finding>(), .. manager is null || joinsAgain ? [] : OfCluster(manager), .. Conflicts().Distinct()];
     }
 
     public IEnumerable<PartStatus> Parts() => All().Select(finding => new PartStatus
@@ -91,6 +91,13 @@ internal sealed class RecoveryFindings(
     private Finding? Report() => agent.Follower.ReportRejection is not { } reason ? null : Error("recovery.waiting", Name,
         $"this node gets no updates, because the managers reject the report of its containers: {reason}",
         "upgrade the managers to this node's release; if they run it, stop the containers with the largest labels on this node");
+
+    private Finding? Departing() =>
+        Known.Nodes.IsEmpty || Known.Nodes.GetValueOrDefault(identity.Membership.NodeId)?.Role == NodeRole.Manager
+        || manager is not { Store.HasFiles: true, StoreProblem: null } ? null
+            : Warning("store.departing", Name,
+                "this node is no longer a manager, and keeps its store until the other managers have a quorum without it",
+                "keep this host running; if this persists, see 'overlaynet node ls --managers' for the manager that is missing");
 
     private Finding? Store(ManagerPart own, bool joinsAgain)
     {

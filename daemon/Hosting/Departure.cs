@@ -18,7 +18,7 @@ internal static class Departure
             .Order(StringComparer.Ordinal).ToList() is { Count: > 0 } others)
             throw Refuse.Conflict("last-manager", "node", self.NodeName,
                 $"this node is the only manager, and other nodes depend on it: {string.Join(", ", others)}",
-                "promote another node first ('overlaynet node promote NODE'), make the other nodes leave first, " +
+                "promote another node first ('overlaynet node promote --wait NODE'), make the other nodes leave first, " +
                     "or use --force to destroy the cluster state");
     }
 

@@ -2,6 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 
 namespace OverlayNet.Daemon.Hosting;
 
@@ -17,10 +18,10 @@ internal static class LocalApi
     private static readonly string[] OnlyAtManagers = ["/v1/managers", "/v1/endpoints/{ref}/drain", "/v1/networks/{ref}/propagation"];
 
     /// <param name="member">Null: the node is a member of nothing.</param>
-    public static void Map(IEndpointRouteBuilder app, INodeControl daemon, Func<Member?> member, ILogger logger)
+    public static void Map(IEndpointRouteBuilder app, INodeControl daemon, Func<Member?> member, EventLog audit, ILogger logger)
     {
         // Before the node is a member its own routes work on nothing.
-        var alone = new ApiServices(null) { Logger = logger };
+        var alone = new ApiServices(null) { Audit = audit, Logger = logger };
         var own = NodeRoutes.For(daemon);
         var document = new Lazy<string>(() => OpenApiDocument.Build([.. own, .. ManagerRoutes.All]).ToJsonString());
         foreach (var route in own)

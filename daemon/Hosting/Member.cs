@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Api;
@@ -30,7 +31,7 @@ internal sealed partial class Member : IAsyncDisposable
 
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
-    private readonly EventLog _events;
+    private readonly EventLog _events, _audit;
     private readonly TimeProvider _time;
     private readonly ILoggerFactory _loggers;
     private readonly HttpClient _http;
@@ -54,11 +55,11 @@ internal sealed partial class Member : IAsyncDisposable
     private readonly SemaphoreSlim _identityGate = new(1, 1);
     private readonly CertificateKeeper _certificates;
 
-    private Member(DaemonOptions options, NodeIdentity identity, EventLog events, TimeProvider time, ILoggerFactory loggers)
+    private Member(DaemonOptions options, NodeIdentity identity, EventLog events, EventLog audit, TimeProvider time, ILoggerFactory loggers)
     {
         _options = options;
         _identity = new IdentityHolder(identity);
-        _events = events;
+        (_events, _audit) = (events, audit);
         _time = time;
         _loggers = loggers;
         _http = new HttpClient(ClusterTls.CreateHandler(() => _identity.Current)) { Timeout = Timeout.InfiniteTimeSpan };
@@ -93,6 +94,7 @@ internal sealed partial class Member : IAsyncDisposable
             PeerRoutes = () => Agent.PeerProber.Ways,
             Starting = () => _manager?.Store.Trouble is { Length: > 0 } trouble ? trouble
                 : "the manager is still opening the cluster database",
+            Audit = audit,
             Time = time,
             Logger = loggers.CreateLogger<ManagerApiServices>(),
         };
@@ -130,10 +132,10 @@ internal sealed partial class Member : IAsyncDisposable
     public ConsulRuntime Consul { get; }
 
     /// <param name="store">An SQLite store that is open already.</param>
-    public static async Task<Member> StartAsync(
-        DaemonOptions options, NodeIdentity identity, SqliteStore? store, EventLog events, TimeProvider time, ILoggerFactory loggers)
+    public static async Task<Member> StartAsync(DaemonOptions options, NodeIdentity identity, SqliteStore? store, EventLog events,
+        EventLog audit, TimeProvider time, ILoggerFactory loggers)
     {
-        var member = new Member(options, identity, events, time, loggers);
+        var member = new Member(options, identity, events, audit, time, loggers);
         try
         {
             if (identity.Membership.Role == NodeRole.Manager)
@@ -206,15 +208,20 @@ internal sealed partial class Member : IAsyncDisposable
             await Task.Delay(Look / 10, _time, cancel);
     }
 
-    /// <summary>This node's own part of the store ends; the others go on without it.</summary>
-    public async Task RemoveManagerAsync()
+    /// <summary>Gives up this node's store for <c>leave</c>.</summary>
+    /// <param name="force">Also if the other managers still need it, with a backup.</param>
+    /// <returns>False: they still need it, and nothing has changed.</returns>
+    public async Task<bool> TryLeaveStoreAsync(bool force, CancellationToken cancel)
     {
-        if (Interlocked.Exchange(ref _manager, null) is { } manager)
+        await _identityGate.WaitAsync(cancel);
+        try
         {
-            await manager.Store.ResignAsync(CancellationToken.None);
-            await manager.RemoveAsync();
+            return await TryRemoveManagerAsync("leave", force, cancel);
         }
-        await StopListenerAsync();
+        finally
+        {
+            _identityGate.Release();
+        }
     }
 
     public async ValueTask DisposeAsync()
@@ -249,7 +256,7 @@ internal sealed partial class Member : IAsyncDisposable
             Log.ManagerElsewhere(_loggers.CreateLogger<Member>(), _identity.Current.Membership.Address);
             return;
         }
-        var manager = new ManagerPart(_options, _identity, Agent, _directory, _events, _time, _loggers);
+        var manager = new ManagerPart(_options, _identity, Agent, _directory, _events, _audit, _time, _loggers);
         _manager = manager;
         await manager.StartAsync(store);
         await StartListenerAsync();
@@ -319,8 +326,10 @@ internal sealed partial class Member : IAsyncDisposable
                     Agent.ReleaseVips();
                 await FollowPlaceAsync();
                 var membership = _identity.Current.Membership;
+                if (IsRemovedManager)
+                    await EndRemovedManagerAsync();
                 // What an earlier run had on disk may be from before the last change of the role.
-                if (Agent.Follower.SinceContact is not null && !Agent.Follower.Stale
+                else if (Agent.Follower.SinceContact is not null && !Agent.Follower.Stale && !Agent.Heartbeat.IsNodeRemoved
                     && Agent.Follower.Current.Nodes.TryGetValue(membership.NodeId, out var self) && self.Role != membership.Role)
                     await TakeRoleAsync(self.Role);
                 else if (_remote is null && _time.GetElapsedTime(_listenedAt) >= ListenRetry)
@@ -348,13 +357,8 @@ internal sealed partial class Member : IAsyncDisposable
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             var answer = await Agent.Registry.CertificateAsync(membership.NodeId, NodeKeys.CreateRequest(key, membership.NodeName),
                 _stop.Token);
-            if (answer.Role != role)
+            if (answer.Role != role || (role == NodeRole.Worker && !await TryRemoveManagerAsync("demotion", force: false, _stop.Token)))
                 return;
-            if (role == NodeRole.Worker)
-            {
-                await (_manager?.KeepSupersededAsync(_stop.Token) ?? Task.CompletedTask);
-                await RemoveManagerAsync();
-            }
             _identity.Replace(NodeIdentity.Replace(_options.State, membership with { Role = role }, answer.Certificate, key));
         }
         finally
@@ -372,13 +376,54 @@ internal sealed partial class Member : IAsyncDisposable
             await StartListenerAsync();
     }
 
+    /// <summary>Its certificate still opens the other managers' etcd, from which it would keep reading every change.</summary>
+    private bool IsRemovedManager => _manager is { } manager && Agent.Heartbeat.Rejection is { Code: not ErrorCodes.NodeUnadmitted }
+        && (manager.StoreProblem is not null || manager.Registry?.Current.Nodes.ContainsKey(Identity.Membership.NodeId) == false);
+
+    private async Task EndRemovedManagerAsync()
+    {
+        await _identityGate.WaitAsync(_stop.Token);
+        try
+        {
+            if (!await TryRemoveManagerAsync("removal", force: false, _stop.Token))
+                return;
+            using var key = Identity.Certificate.GetECDsaPrivateKey()!;
+            _identity.Replace(NodeIdentity.Replace(_options.State, Identity.Membership with { Role = NodeRole.Worker },
+                Identity.Certificate.ExportCertificatePem(), key));
+        }
+        finally
+        {
+            _identityGate.Release();
+        }
+        Agent.Membership = Identity.Membership;
+        await StopListenerAsync();
+    }
+
+    /// <summary>The caller holds the identity gate.</summary>
+    /// <param name="occasion">Names the backup, if one is needed.</param>
+    /// <returns>False: the other managers still need this node's store.</returns>
+    private async Task<bool> TryRemoveManagerAsync(string occasion, bool force, CancellationToken cancel)
+    {
+        if (_manager is not { } manager)
+            return true;
+        // A copy of a manager's host has the name of the original's etcd member, and must not remove that.
+        var disposal = Agent.Registry.Session is { IsCopy: true }
+            ? StoreDisposal.BackUpAndDelete
+            : await manager.DecideDisposalAsync(cancel);
+        if (disposal == StoreDisposal.Keep && !force)
+            return false;
+        _manager = null;
+        await manager.RemoveAsync(disposal == StoreDisposal.Delete ? null : occasion);
+        return true;
+    }
+
     /// <summary>The CAs that all of this node trusts: its etcd has them from its start.</summary>
     private string TrustInEffect =>
         _manager?.Store is { Record: not null, Process.Running: not null } store && store.Process.Trust != _identity.Current.TrustHash
             ? store.Process.Trust
             : _identity.Current.TrustHash;
 
-    private void RefusedCertificate(System.Security.Cryptography.X509Certificates.X509Certificate2 certificate, string why)
+    private void RefusedCertificate(X509Certificate2 certificate, string why)
     {
         if (!_refusals.IsNew($"{certificate.Thumbprint} {why}"))
             return;

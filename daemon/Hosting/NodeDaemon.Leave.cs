@@ -10,7 +10,9 @@ namespace OverlayNet.Daemon.Hosting;
 
 internal sealed partial class NodeDaemon
 {
-    public async Task<ErrorBody?> LeaveAsync(bool force, CancellationToken cancellation)
+    private static readonly TimeSpan HandoverTimeout = TimeSpan.FromSeconds(20), HandoverPollInterval = TimeSpan.FromMilliseconds(250);
+
+    public async Task<ErrorBody?> LeaveAsync(bool force, Action<string?> warn, CancellationToken cancellation)
     {
         await _membershipGate.WaitAsync(cancellation);
         try
@@ -21,14 +23,11 @@ internal sealed partial class NodeDaemon
             // On a copy of another machine's state what the registry has is that machine's.
             if (!force && member.Agent.Registry.Session?.Refusal is null)
                 Departure.Check(known, self);
-            ErrorBody? left = null;
-            if (!Departure.IsOnlyManager(known, self))
-            {
-                if (!force && member.Manager is { } manager && known.Nodes.TryGetValue(self.NodeId, out var node))
-                    await manager.CheckDemotionAsync(node, cancellation);
-                left = await RemoveFromRegistryAsync(member.Agent, self, force, cancellation);
-            }
-            await member.RemoveManagerAsync();
+            var isOnlyManager = Departure.IsOnlyManager(known, self);
+            var left = isOnlyManager ? null : await RemoveFromRegistryAsync(member.Agent, self, force, cancellation);
+            await LeaveStoreAsync(member, force || isOnlyManager, cancellation);
+            if (!isOnlyManager && member.Agent.Registry.Session?.Refusal is null && known.Nodes.TryGetValue(self.NodeId, out var node))
+                warn(FormerManager.Warning(node, member.Identity.Authorities));
             await member.Agent.RemoveAsync();
             await member.DisposeAsync();
             _member = null;
@@ -52,6 +51,19 @@ internal sealed partial class NodeDaemon
         }
     }
 
+    private async Task LeaveStoreAsync(Member member, bool force, CancellationToken cancellation)
+    {
+        var started = time.GetTimestamp();
+        while (!await member.TryLeaveStoreAsync(force, cancellation))
+        {
+            if (time.GetElapsedTime(started) > HandoverTimeout)
+                throw Refuse.Unavailable("this node was removed from the cluster, but keeps its store, because the other managers " +
+                    "have not confirmed that they have a quorum without it", "keep this host running, bring the other managers back, " +
+                    "and run 'overlaynet leave' again");
+            await Task.Delay(HandoverPollInterval, time, cancellation);
+        }
+    }
+
     /// <returns>With <paramref name="force"/>, what a manager has to do because none did it; null: nothing.</returns>
     private static async Task<ErrorBody?> RemoveFromRegistryAsync(NodeAgent agent, Membership self, bool force,
         CancellationToken cancellation)
@@ -70,12 +82,16 @@ internal sealed partial class NodeDaemon
             // Gone already: removed on a manager, or by an attempt that did not come to its end.
             if (response.IsSuccessStatusCode || response.StatusCode is HttpStatusCode.NotFound or HttpStatusCode.Gone)
                 return null;
-            var said = await response.Content.ReadAsStringAsync(cancellation);
+            var said = ErrorOf(await response.Content.ReadAsStringAsync(cancellation));
+            if (said?.Code == Managers.ManagerRemoval.PendingCode)
+                return null;
+            if (!force && said?.Code is ErrorCodes.NoQuorum or ErrorCodes.ManagersNotReady)
+                throw new RegistryException((int)response.StatusCode, said);
             refusal = new ErrorBody
             {
                 Code = "leave-refused",
                 Message = $"the manager refused to remove node {self.NodeName} from the " +
-                    $"cluster: {Message(said) ?? $"HTTP status {(int)response.StatusCode}"}",
+                    $"cluster: {said?.Message ?? $"HTTP status {(int)response.StatusCode}"}",
                 Remedy = $"run {later}, then 'overlaynet leave' on this node",
             };
             if (!force)
@@ -100,11 +116,11 @@ internal sealed partial class NodeDaemon
         return refusal with { Message = $"the managers still list this node ({refusal.Message})", Remedy = $"run {later}" };
     }
 
-    private static string? Message(string body)
+    private static ErrorBody? ErrorOf(string body)
     {
         try
         {
-            return JsonSerializer.Deserialize(body, OverlayNetJson.Default.ErrorBody)?.Message;
+            return JsonSerializer.Deserialize(body, OverlayNetJson.Default.ErrorBody);
         }
         catch (JsonException)
         {

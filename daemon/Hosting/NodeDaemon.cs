@@ -34,7 +34,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     private string? _dockerPluginError;
     private StateLock? _lock;
     private WebApplication? _local;
-    private EventLog? _events;
+    private EventLog? _events, _audit;
     private readonly MetricsPage _metrics = new(time);
     private IDisposable? _tracing;
     private Member? _member;
@@ -47,6 +47,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     /// <summary>Where the options came from; null: they cannot be reloaded.</summary>
     public RunningConfiguration? Configuration { get; init; }
 
+    private StoreArchive Archive => new(options.State, time, _logger);
+
     private OptionalListeners Listeners => field ??= new OptionalListeners(options, this, () => _member, time, loggers);
 
     /// <summary>Starts what the state directory says this node is.</summary>
@@ -56,6 +58,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         FileOps.CreateDirectory(options.State, FileOps.PrivateDirectory);
         _lock = StateLock.Acquire(options.State);
         Supervisor.Failed += SayFailure;
+        _audit = EventLog.Open(options.State, options.NodeName, time, fileName: EventLog.AuditFileName);
         RestartTracing();
         ThrowIfSocketAnswers();
         foreach (var clash in PortClashes.Of(options))
@@ -68,7 +71,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             Supervisor.Guard("start", "stale firewall rules", KernelClearing.RemoveStaleRules);
         FileOps.CreateDirectory(Path.GetDirectoryName(options.Socket)!, FileOps.PublicDirectory);
         _local = WebHost.Build(loggers, kestrel => kestrel.ListenLocal(options.Socket));
-        LocalApi.Map(_local, this, () => _member, _logger);
+        LocalApi.Map(_local, this, () => _member, _audit, _logger);
         await ServeDockerAsync(_local.Lifetime);
         // Before the socket answers, so that no reload opens them at the same time.
         await Listeners.ApplyAsync(_ => options);
@@ -110,9 +113,13 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
 
     public HttpClient NodeHttp => (_member ?? throw NotMember()).NodeHttp;
 
-    public StatusReport Status() => _member is { } member
-        ? StatusBuilder.Build(member.Agent, member.Registry?.Heartbeats.NodeLags(), Parts())
-        : new StatusReport { Daemon = "running", Pid = Environment.ProcessId, Version = Protocol.Release };
+    public StatusReport Status()
+    {
+        IReadOnlyList<PartStatus> parts = [.. Parts(), .. Archive.Parts()];
+        return _member is { } member
+            ? StatusBuilder.Build(member.Agent, member.Registry?.Heartbeats.NodeLags(), parts)
+            : new StatusReport { Daemon = "running", Pid = Environment.ProcessId, Version = Protocol.Release, Parts = parts };
+    }
 
     public IReadOnlyList<PartStatus> Parts() => _member is { } member
         ? StatusBuilder.Parts(member.Agent, [member.Docker?.Status(_dockerPluginError), member.Podman?.Status(), member.Consul.Status],
@@ -158,6 +165,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             }
             if (store is SqliteStore embedded)
             {
+                Archive.KeepFiles("etcd-*", StoreRecord.FileName);
                 await StartMemberAsync(identity, embedded);
                 return true;
             }
@@ -242,6 +250,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             var preview = prepared.Backup.Preview(request.File, prepared.Plan.Changes);
             if (request.DryRun)
                 return preview;
+            // A host that has lost its identity may still have a store.
+            Archive.KeepFiles(ManagerStore.DatabaseFile + "*", "etcd-*", StoreRecord.FileName);
             var restored = await FirstRestore.RunAsync(options, prepared, SqliteOptions(), time, cancellation);
             await StartMemberAsync(restored.Identity, restored.Store);
             return preview with
@@ -270,6 +280,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         if (_member is { } member)
             await EndAsync("member", member.DisposeAsync);
         _events?.Dispose();
+        _audit?.Dispose();
         if (_local is not null)
         {
             await EndAsync("socket", _local.DisposeAsync);
@@ -322,7 +333,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     {
         var membership = identity.Membership;
         _events ??= EventLog.Open(options.State, membership.NodeName, time);
-        _member = await Member.StartAsync(options, identity, store, _events, time, loggers);
+        _audit!.Node = membership.NodeName;
+        _member = await Member.StartAsync(options, identity, store, _events, _audit, time, loggers);
         _events.Append("daemon", "start", membership.NodeName, $"version {Protocol.Release}, pid {Environment.ProcessId}");
     }
 

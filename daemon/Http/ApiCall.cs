@@ -25,9 +25,22 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
 
     public CancellationToken Aborted => Context.RequestAborted;
 
-    /// <summary>For a stream, which must not delay the daemon's shutdown.</summary>
-    public CancellationTokenSource UntilAbortedOrStopping() => CancellationTokenSource.CreateLinkedTokenSource(
-        Aborted, Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
+    public AuditTrail Audit => Context.Features.Get<AuditTrail>()!;
+
+    /// <summary>The calling node has been removed or demoted since the request began.</summary>
+    public bool IsRevoked => Caller.NodeId is { } id && (Current.Nodes.GetValueOrDefault(id) is not { Unadmitted: false } node
+        || (Caller.Kind == CallerKind.Manager && node.Role != NodeRole.Manager));
+
+    /// <summary>Every response that stays open must end with this.</summary>
+    public StreamLifetime BeginStream() => new(this);
+
+    /// <summary>Adds advice for the operator to a successful response.</summary>
+    /// <param name="text">Printable ASCII without double quotes; null: none.</param>
+    public void Warn(string? text)
+    {
+        if (text is not null)
+            Context.Response.Headers.Append("Warning", $"{Names.Text(Protocol.OperatorWarning)} - \"{text}\"");
+    }
 
     public string From => Context.Connection.RemoteIpAddress?.ToString() ?? "local";
 

@@ -1,15 +1,18 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Http;
 
 /// <summary>Marks connections that came in through the API's unix socket.</summary>
-internal sealed class LocalCallerFeature
+internal sealed class LocalCallerFeature(PeerCredentials peer)
 {
-    public static LocalCallerFeature Instance { get; } = new();
+    /// <inheritdoc cref="LocalUser"/>
+    public string User() => LocalUser.Of(peer);
 }
 
 /// <summary>The API's unix socket: who may open its file may do everything, so its mode is right before anybody can connect.</summary>
@@ -23,7 +26,8 @@ public static class LocalSocket
     public static void ListenLocal(this KestrelServerOptions options, string path) =>
         options.ListenUnixSocket(path, listen => listen.Use(next => connection =>
         {
-            connection.Features.Set(LocalCallerFeature.Instance);
+            var socket = connection.Features.Get<IConnectionSocketFeature>()!.Socket;
+            connection.Features.Set(new LocalCallerFeature(PeerCredentials.Of(socket)));
             return next(connection);
         }));
 

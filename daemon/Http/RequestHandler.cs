@@ -1,4 +1,3 @@
-using Microsoft.AspNetCore.Http.Features;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
@@ -27,6 +26,7 @@ internal static partial class RequestHandler
     {
         context.Response.Headers[Protocol.Header] = Names.Text(Protocol.Version);
         using var span = route.Traced ? Traces.Request(context, route.Method, route.Path) : null;
+        var audit = new AuditTrail(context, route, services);
         try
         {
             ApiCall.CheckProtocol(context.Request);
@@ -58,12 +58,12 @@ internal static partial class RequestHandler
                     throw;
                 await AnswerAsync(context, route, services);
             }
-            Audit(context, route, services, context.Response.StatusCode, "");
+            audit.Record(context.Response.StatusCode);
         }
         catch (RegistryException e)
         {
             span?.SetStatus(System.Diagnostics.ActivityStatusCode.Error, e.Message);
-            Audit(context, route, services, e.Status, e.Error.Code);
+            audit.Record(e.Status, e.Error.Code);
             var refusal = AgentGeneration.HandleUnknownNode(context, services, e);
             await RefuseAsync(context, refusal.Status, refusal.Error);
         }
@@ -79,11 +79,13 @@ internal static partial class RequestHandler
         }
         catch (OperationCanceledException) when (context.RequestAborted.IsCancellationRequested)
         {
-            // The caller has gone; there is nobody to answer.
+            // The caller has gone, so there is nobody to answer. Its change may have been made all the same.
+            audit.Record(StatusCodes.Status499ClientClosedRequest, "interrupted");
         }
         catch (Exception e) when (!context.Response.HasStarted)
         {
             Log.Failed(services.Logger, route.Method, route.Path, e);
+            audit.Record(StatusCodes.Status500InternalServerError, "internal");
             await RefuseAsync(context, StatusCodes.Status500InternalServerError, new ErrorBody
             {
                 Code = "internal",
@@ -133,27 +135,6 @@ internal static partial class RequestHandler
 
     private static bool IsOwn(Snapshot snapshot, string dc) =>
         snapshot.PeerNamed(dc) is null && snapshot.Nodes.Values.Any(node => node.Dc == dc);
-
-    /// <summary>Who did what, at which revision, and what came of it. Signs of life are no writes; of reads only those that were refused to
-    /// somebody count.</summary>
-    private static void Audit(HttpContext context, ApiRoute route, ApiServices services, int status, string code)
-    {
-        if (services.Audit is not { } audit)
-            return;
-        var isRefused = status is StatusCodes.Status401Unauthorized or StatusCodes.Status403Forbidden or StatusCodes.Status410Gone;
-        if (!isRefused && (route.Method == "GET" || route.Quiet))
-            return;
-        var subject = context.Connection.ClientCertificate is { } certificate ? CertificateSubject.Of(certificate) : null;
-        var by = context.Features.Get<LocalCallerFeature>() is not null ? "local"
-            : PeerSecrets.PeerOf(services.Current, context.Request.Headers.Authorization) is { } peer ? $"peer {peer.Name}"
-            : subject is null ? "anonymous"
-            : $"node {services.Current.Nodes.GetValueOrDefault(subject.NodeId)?.Name ?? subject.NodeId}";
-        var revision = context.Response.Headers[Protocol.RevisionHeader] is [{ } text, ..] && long.TryParse(text, out var written)
-            ? written
-            : 0;
-        audit.Append("audit", route.Method, context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget,
-            $"{Names.Text(status)}{(code.Length > 0 ? $" {code}" : "")} by {by} from {context.Connection.RemoteIpAddress?.ToString() ?? "local"}", revision);
-    }
 
     private static void Authorize(ApiRoute route, ApiCall call)
     {

@@ -33,12 +33,14 @@ internal sealed partial class BackupSchedule(
     /// <summary>Zero: no scheduled backups.</summary>
     public TimeSpan Interval => options.BackupInterval;
 
-    private string Folder => Path.Combine(options.State, "backups");
+    private string Folder => FolderIn(options.State);
 
-    public string NewPath(string kind, BackupHeader header)
+    public static string FolderIn(string stateDirectory) => Path.Combine(stateDirectory, "backups");
+
+    public static string NewPath(string stateDirectory, string kind, BackupHeader header)
     {
-        FileOps.CreateDirectory(Folder, FileOps.PrivateDirectory);
-        return Path.Combine(Folder, string.Create(CultureInfo.InvariantCulture,
+        FileOps.CreateDirectory(FolderIn(stateDirectory), FileOps.PrivateDirectory);
+        return Path.Combine(FolderIn(stateDirectory), string.Create(CultureInfo.InvariantCulture,
             $"{kind}-{header.TakenAt:yyyyMMdd'T'HHmmss'Z'}-i{header.Incarnation}-r{header.Revision}.backup"));
     }
 

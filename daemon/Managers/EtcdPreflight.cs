@@ -24,17 +24,17 @@ internal sealed class EtcdPreflight(DaemonOptions options, TimeProvider time)
 
     /// <param name="node">This node's name.</param>
     /// <param name="address">The address that the member would listen on.</param>
+    /// <returns>The version of this host's etcd; null: unknown.</returns>
     /// <exception cref="RegistryException">409, with a code of <see cref="EtcdProblem"/>.</exception>
-    public async Task RequireAsync(string node, IPAddress address, CancellationToken cancel)
+    public async Task<string?> RequireAsync(string node, IPAddress address, CancellationToken cancel)
     {
         bool HasMember() => ProcessIn(options.State).Running is not null;
-        if (HasMember())
-            return;
-        var problem = await EtcdProgram.ProblemAsync() ?? PortProblem(address) ?? await StartProblemAsync(cancel);
+        var problem = HasMember() ? null : await EtcdProgram.ProblemAsync() ?? PortProblem(address) ?? await StartProblemAsync(cancel);
         // Another promotion may have started this host's member meanwhile, which then holds the ports.
         if (problem is not null && !HasMember())
             throw Refuse.Conflict(problem.Code, "node", node, $"cannot add a manager, because on {node} {problem.Reason}",
                 $"on {node}, {problem.Remedy}");
+        return (await EtcdProgram.VersionAsync())?.ToString();
     }
 
     /// <summary>Removes the process and the files of a check, including one that a killed daemon left.</summary>

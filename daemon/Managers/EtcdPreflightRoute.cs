@@ -10,28 +10,26 @@ namespace OverlayNet.Daemon.Managers;
 /// <summary>Lets a manager run <see cref="EtcdPreflight"/> on the worker that it is about to promote.</summary>
 internal static class EtcdPreflightRoute
 {
-    private const string Path = "/v1/peer/etcd/check";
+    private const string Path = "/v1/peer/etcd/check", VersionHeader = "X-OverlayNet-Etcd-Version";
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(45);
 
     public static void Map(IEndpointRouteBuilder app, EtcdPreflight preflight, IdentityHolder identity)
     {
         // The certificate alone decides: a node that has just joined has no registry yet to look the caller up in.
-        var route = new ApiRoute("POST", Path, Access.Anyone, "Check that this node can run an etcd member", call =>
-            call.Context.Connection.ClientCertificate is { } caller && CertificateSubject.Of(caller)?.Role == NodeRole.Manager
-                ? preflight.RequireAsync(identity.Current.Membership.NodeName, identity.Current.Membership.HostAddress, call.Aborted)
-                : throw Refuse.Forbidden(call.By, "this request requires a manager's certificate", "send it from a manager"));
+        var route = new ApiRoute("POST", Path, Access.Anyone, "Check that this node can run an etcd member", async call =>
+        {
+            if (call.Context.Connection.ClientCertificate is not { } caller || CertificateSubject.Of(caller)?.Role != NodeRole.Manager)
+                throw Refuse.Forbidden(call.By, "this request requires a manager's certificate", "send it from a manager");
+            var self = identity.Current.Membership;
+            call.Context.Response.Headers[VersionHeader] = await preflight.RequireAsync(self.NodeName, self.HostAddress, call.Aborted);
+        });
         app.MapMethods(route.Path, [route.Method], context => RequestHandler.HandleAsync(context, route, new ApiServices(null)));
     }
 
     /// <summary>A node that is unreachable or runs an earlier release passes: it gets a vote only once its etcd has caught up.</summary>
+    /// <returns>The version of its etcd; null: unknown.</returns>
     /// <exception cref="RegistryException">409: the node cannot run etcd.</exception>
-    public static async Task RequireAsync(Node node, IdentityHolder identity, CancellationToken cancel)
-    {
-        if (await AskAsync(node, identity, cancel) is { Code: EtcdProblem.Missing or EtcdProblem.TooOld or EtcdProblem.Failed } refusal)
-            throw new RegistryException(StatusCodes.Status409Conflict, refusal);
-    }
-
-    private static async Task<ErrorBody?> AskAsync(Node node, IdentityHolder identity, CancellationToken cancel)
+    public static async Task<string?> RequireAsync(Node node, IdentityHolder identity, CancellationToken cancel)
     {
         using var http = new HttpClient(ClusterTls.CreatePeerHandler(identity))
         {
@@ -41,9 +39,11 @@ internal static class EtcdPreflightRoute
         try
         {
             using var answer = await http.PostAsync($"https://{HostPort.Format(node.Address, node.ApiPort)}{Path}", null, cancel);
-            return answer.StatusCode == HttpStatusCode.Conflict
-                ? JsonSerializer.Deserialize(await answer.Content.ReadAsByteArrayAsync(cancel), OverlayNetJson.Default.ErrorBody)
-                : null;
+            if (answer.StatusCode == HttpStatusCode.Conflict
+                && JsonSerializer.Deserialize(await answer.Content.ReadAsByteArrayAsync(cancel), OverlayNetJson.Default.ErrorBody)
+                    is { Code: EtcdProblem.Missing or EtcdProblem.TooOld or EtcdProblem.Failed } refusal)
+                throw new RegistryException(StatusCodes.Status409Conflict, refusal);
+            return answer.Headers.TryGetValues(VersionHeader, out var version) ? version.First() : null;
         }
         catch (Exception e) when (e is HttpRequestException or JsonException or OperationCanceledException
             && !cancel.IsCancellationRequested)

@@ -45,9 +45,12 @@ internal static partial class EtcdProgram
     public static string AnyPeerSourceFlag(Version? version) =>
         $"--{(version >= new Version(3, 6) ? "" : "experimental-")}peer-skip-client-san-verification";
 
+    public static string UpstreamRemedy(Version min) =>
+        $"install etcd {min.ToString(2)} or later from https://github.com/etcd-io/etcd/releases as /usr/local/bin/etcd";
+
     internal static string Remedy(Distribution host)
     {
-        var upstream = $"install etcd {MinVersion} or later from https://github.com/etcd-io/etcd/releases as /usr/local/bin/etcd";
+        var upstream = UpstreamRemedy(MinVersion);
         if (host.Codename is "focal" or "jammy" or "bullseye")
             return $"{upstream}; the package of {host.Name} is too old";
         if (host.Id != "fedora" && (host.IsLike("fedora") || host.IsLike("rhel")))
@@ -55,7 +58,8 @@ internal static partial class EtcdProgram
         return host.InstallCommand(Tool.Etcd.Package) is { } command ? $"run '{command}', or {upstream}" : upstream;
     }
 
-    private static async Task<Version?> VersionAsync()
+    /// <returns>Null: etcd is not installed, or reports no version.</returns>
+    public static async Task<Version?> VersionAsync()
     {
         if (!Tool.Etcd.IsInstalled)
             return null;

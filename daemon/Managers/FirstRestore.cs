@@ -76,8 +76,6 @@ internal static class FirstRestore
         var (backup, before, node, plan) = prepared;
         var (name, address) = (node.Name, node.Address);
         var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(backup.Header.Incarnation, time.GetUtcNow()));
-        foreach (var file in Directory.EnumerateFiles(options.State, ManagerStore.DatabaseFile + "*"))
-            File.Delete(file);
         var restored = await CreateAsync(store, identity, plan.Content, cancel);
         var secrets = new ClusterSecrets(restored, time, options.CertificateLife);
         using var authority = await secrets.AuthorityAsync(cancel);

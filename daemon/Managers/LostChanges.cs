@@ -1,6 +1,5 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
-using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
@@ -8,18 +7,16 @@ using OverlayNet.Kernel;
 namespace OverlayNet.Daemon.Managers;
 
 /// <summary>
-/// A rolled-back manager and one that was off can form a majority, from which the only intact member is then rebuilt. This turns that
-/// member's old data into a backup, and names the restore that brings its changes and revocations back.
+/// A rolled-back manager and one that was off can form a majority, from which the only intact member is then rebuilt. This names the
+/// restore that brings its changes and revocations back, from the backup that the rebuild has saved.
 /// </summary>
-internal sealed partial class LostChanges(
-    PreviousStores previous, LostCopy copy, Membership self, BackupSchedule backups, TimeProvider time, ILogger logger)
+internal sealed partial class LostChanges(StoreArchive archive, LostCopy copy, Membership self, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(2), Retry = TimeSpan.FromSeconds(15);
 
     // The node's report and the rebuild come in either order. A member that is not rebuilt within this time has the majority's data.
     private static readonly TimeSpan RebuildTime = TimeSpan.FromMinutes(10);
 
-    private (string Data, string? Backup) _saved;
     private long? _waitingSince;
 
     public async Task RunAsync(ClusterRegistry registry, CancellationToken stop)
@@ -49,9 +46,8 @@ internal sealed partial class LostChanges(
         }
         // Absent after a restore, and while this manager still reads its own old data.
         var isRolledBack = registry.Replica.ChangedAt(Keys.RolledBack) != 0;
-        if (isRolledBack && previous.NewestMember is { } data && data != _saved.Data)
-            _saved = (data, await SaveAsync(data, lost, stop));
-        if (isRolledBack && _saved.Backup is { } path)
+        if (isRolledBack && archive.NewestBackup("rebuild")?.FullName is { } path
+            && BackupFile.HeaderOf(path) is { } saved && !lost.IsAfter(new RegistryPosition(saved.Incarnation, saved.Revision)))
         {
             await registry.Reports.NoteAfterRollbackAsync(self.NodeId, ReportedObjects.Conflict(self.NodeName,
                 $"manager {self.NodeName} had changes that the other managers lost in the rollback, and has saved them",
@@ -62,34 +58,11 @@ internal sealed partial class LostChanges(
             return;
         }
         copy.Forget();
-        _saved.Backup = null;
-    }
-
-    /// <returns>The backup's path; null: there is nothing to save.</returns>
-    private async Task<string?> SaveAsync(string data, RegistryPosition lost, CancellationToken stop)
-    {
-        try
-        {
-            var stored = await new EtcdDataReader(self, time).ReadAsync(data, Path.Combine(Path.GetDirectoryName(data)!, "copy"), stop);
-            if (lost.IsAfter(stored.Try().Position))
-                return null;
-            var path = backups.NewPath("before-rebuild", stored.Header);
-            stored.Save(path);
-            return path;
-        }
-        catch (Exception e) when (e is RegistryStoreException or InvalidDataException)
-        {
-            Log.Unreadable(logger, data, e.Reason());
-            return null;
-        }
     }
 
     private static partial class Log
     {
         [LoggerMessage(2, LogLevel.Warning, "cluster database: could not save the changes that a rollback lost, retrying: {Reason}")]
         public static partial void Postponed(ILogger logger, string reason);
-
-        [LoggerMessage(3, LogLevel.Warning, "cluster database: cannot check {Folder} for changes that a rollback lost: {Reason}")]
-        public static partial void Unreadable(ILogger logger, string folder, string reason);
     }
 }

@@ -33,5 +33,8 @@ public sealed record ManagerApiServices(ClusterRegistry? Registry, ClusterSecret
     internal ManagerPart? Part { get; init; }
 
     /// <summary>Null on a worker.</summary>
+    internal ManagerRemoval? Removal { get; init; }
+
+    /// <summary>Null on a worker.</summary>
     internal PeerFollower? Federation { get; init; }
 }

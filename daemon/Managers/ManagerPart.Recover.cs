@@ -22,7 +22,7 @@ internal sealed partial class ManagerPart
         var backup = await ExportAsync(cancel);
         try
         {
-            path ??= Backups.NewPath(BackupSchedule.Kind, backup.Header);
+            path ??= BackupSchedule.NewPath(_options.State, BackupSchedule.Kind, backup.Header);
             FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PrivateDirectory);
             backup.Save(path);
             var tried = BackupFile.Load(path).Try();
@@ -83,7 +83,7 @@ internal sealed partial class ManagerPart
         var backup = await ExportAsync(cancel);
         Step($"read {backup.Content.Count} keys at revision {backup.Header.Revision}, cluster state generation " +
             $"{backup.Header.Incarnation}, from the local etcd member");
-        var kept = Keep("before-recover", backup);
+        var kept = Keep("recover", backup);
         Step($"saved a backup of the current cluster state to {kept}");
         var lost = others.Where(n => request.Destroyed.Contains(n.Name)).Select(n => n.Id).ToHashSet();
         var recovered = backup.Try();
@@ -178,8 +178,8 @@ internal sealed partial class ManagerPart
         if (request.DryRun)
             return preview;
         Step(preview.Steps[0]);
-        var kept = stored is null ? null : Keep("before-restore", stored);
-        Step(kept is null ? $"could not back up the current cluster state before the restore: {unreadable}"
+        var kept = stored is null ? null : Keep("restore", stored);
+        Step(kept is null ? $"could not back up the current cluster state before the restore, so its files are kept: {unreadable}"
             : $"saved a backup of the current cluster state to {kept}");
         var elsewhere = Math.Max(NewestElsewhere(), Rollback.NewerThan(present.Incarnation) ?? 0);
         var known = new[] { restored.Incarnation, present.Incarnation, _agent.Follower.Committed.Incarnation, elsewhere }.Max();
@@ -202,14 +202,6 @@ internal sealed partial class ManagerPart
         {
             _restoring = null;
         }
-    }
-
-    /// <summary>Before this manager gives up a store of an earlier generation, which may be the only one with the lost changes.</summary>
-    public async Task KeepSupersededAsync(CancellationToken cancel)
-    {
-        if (Store.Record?.Incarnation < _agent.Follower.Committed.Incarnation && (await TryExportAsync(cancel)).Stored is { } stored)
-            _events.Append("registry", "backup", Keep("before-demotion", stored),
-                "this manager is a worker in the restored cluster state, and has saved its own; see 'overlaynet node promote'");
     }
 
     private async Task<(BackupFile? Stored, string? Problem)> TryExportAsync(CancellationToken cancel)
@@ -265,7 +257,7 @@ internal sealed partial class ManagerPart
     {
         try
         {
-            await Store.ReplaceAsync(identity, content, step, cancel);
+            await Store.ReplaceAsync(identity, content, isBackedUp: kept is not null, step, cancel);
         }
         catch (Exception e) when (e is RegistryStoreException or IOException)
         {
@@ -352,15 +344,13 @@ internal sealed partial class ManagerPart
 
     /// <returns>The file that has it now.</returns>
     /// <exception cref="RegistryException">It cannot be written.</exception>
-    private string Keep(string kind, BackupFile present)
+    private string Keep(string occasion, BackupFile present)
     {
         try
         {
-            var path = Backups.NewPath(kind, present.Header);
-            present.Save(path);
-            return path;
+            return Store.Archive.Save(occasion, present);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
             throw Refuse.Unavailable($"cannot back up the current cluster state before replacing it: {e.Message}");
         }

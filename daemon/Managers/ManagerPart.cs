@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
@@ -34,6 +35,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private readonly List<Task> _running = [];
     private readonly ManagerDirectory _directory;
     private readonly MemberDivergence _divergence;
+    private readonly StoreHandover _handover;
     private ManagerApiServices? _services;
     private TrustState? _trust;
     private long _servedAt;
@@ -42,14 +44,14 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private Registry.Store.Etcd.Wire.StatusResponse? _status;
 
     public ManagerPart(DaemonOptions options, IdentityHolder identity, NodeAgent agent, ManagerDirectory directory, EventLog events,
-        TimeProvider time, ILoggerFactory loggers)
+        EventLog audit, TimeProvider time, ILoggerFactory loggers)
     {
         (_directory, _divergence, _servedAt) = (directory, new MemberDivergence(time), time.GetTimestamp());
         _options = options;
         _identity = identity;
         _agent = agent;
         _events = events;
-        _audit = EventLog.Open(options.State, identity.Current.Membership.NodeName, time, fileName: EventLog.AuditFileName);
+        _audit = audit;
         _time = time;
         _loggers = loggers;
         _http = new HttpClient(ClusterTls.CreateHandler(() => identity.Current)) { Timeout = Timeout.InfiniteTimeSpan };
@@ -66,11 +68,16 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         Backups = new BackupSchedule(
             options, identity.Current.Membership.ClusterId, cancel => BackupAsync(null, cancel), time, loggers.CreateLogger<ManagerPart>());
         Compaction = new CompactionCheck(time);
+        EtcdVersions = new EtcdCompatibility(Store, _http);
+        _handover = new StoreHandover(Store, () => Snapshot, () => StoreProblem is not null && OthersServe, time);
     }
 
     public ManagerStore Store { get; }
 
     public EventLog Events => _events;
+
+    /// <summary>The CAs that this node trusts.</summary>
+    public IReadOnlyList<X509Certificate2> Authorities => _identity.Current.Authorities;
 
     public ManagerPeers Peers { get; }
 
@@ -81,6 +88,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     public BackupSchedule Backups { get; }
 
     public CompactionCheck Compaction { get; }
+
+    public EtcdCompatibility EtcdVersions { get; }
 
     /// <summary>Why this manager's own store does not work, even if it uses the others' meanwhile; null: it works.</summary>
     public string? StoreProblem => Store.Trouble.Length > 0 ? Store.Trouble
@@ -161,7 +170,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         _running.Add(Supervisor.LoopAsync("lost changes", async stop =>
         {
             await Ready.WaitAsync(stop);
-            await new LostChanges(Store.Previous, new LostCopy(_options.State), _identity.Current.Membership, Backups, _time,
+            await new LostChanges(Store.Archive, new LostCopy(_options.State), _identity.Current.Membership, _time,
                 _loggers.CreateLogger<ManagerPart>()).RunAsync(Registry!, stop);
         }, _stop.Token, _time));
         _running.Add(Supervisor.LoopAsync("store health", WatchStoreAsync, _stop.Token, _time));
@@ -172,11 +181,15 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         }, _stop.Token, _time));
     }
 
-    /// <summary>This node is no manager any more.</summary>
-    public async Task RemoveAsync()
+    /// <summary>Whether this node, which is no manager any more, may give up its store now.</summary>
+    public async Task<StoreDisposal> DecideDisposalAsync(CancellationToken cancel) =>
+        _services?.Removal?.IsRunning == true ? StoreDisposal.Keep : await _handover.DecideAsync(cancel);
+
+    /// <inheritdoc cref="ManagerStore.RemoveAsync"/>
+    public async Task RemoveAsync(string? backupOccasion)
     {
         await StopAsync();
-        await Store.RemoveAsync();
+        await Store.RemoveAsync(backupOccasion);
         _http.Dispose();
     }
 
@@ -197,7 +210,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         {
             try
             {
-                members = await ManagerStore.MembersAsync(etcd, cancel);
+                members = await EtcdMembers.ListAsync(etcd, cancel);
             }
             catch (RegistryStoreException)
             {
@@ -207,29 +220,21 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         return QuorumReport.Of(snapshot, self, _identity.Current.Membership.NodeName, Peers, members, isEmbedded: Store.Etcd is null);
     }
 
-    /// <exception cref="RegistryException">Without it no majority of the store's members would be left.</exception>
-    public async Task CheckDemotionAsync(Node node, CancellationToken cancel)
+    /// <exception cref="RegistryException">This manager or the node cannot run etcd, or not together.</exception>
+    public async Task CheckPromotionAsync(Node node, CancellationToken cancel)
     {
-        if (Store.Etcd is not { } etcd || node.Role != NodeRole.Manager)
+        if (Store.IsExternal || node.Role == NodeRole.Manager)
             return;
-        IReadOnlyList<MemberState> members;
-        try
-        {
-            members = await ManagerStore.MembersAsync(etcd, cancel);
-        }
-        catch (RegistryStoreException e)
-        {
-            throw Refuse.Unavailable(e);
-        }
-        if (members.FirstOrDefault(m => m.Member.Name == node.Id) is { } member && !ManagerStore.IsSafeWithout(members, member.Member.ID))
-            throw Refuse.Conflict("no-quorum", "node", node.Name, "without this manager, the remaining managers would have no majority",
-                "bring the unreachable managers back first; see 'overlaynet node ls --managers'");
+        var version = EtcdPreflightRoute.RequireAsync(node, _identity, cancel);
+        await Task.WhenAll(CheckConversionAsync(cancel), version);
+        await EtcdVersions.RequireAsync(node.Name, await version, cancel);
     }
 
-    /// <exception cref="RegistryException">This manager or the node cannot run etcd.</exception>
-    public Task CheckPromotionAsync(Node node, CancellationToken cancel) => Store.IsExternal || node.Role == NodeRole.Manager
-        ? Task.CompletedTask
-        : Task.WhenAll(CheckConversionAsync(cancel), EtcdPreflightRoute.RequireAsync(node, _identity, cancel));
+    private async Task CheckJoinAsync(JoinRequest request, CancellationToken cancel)
+    {
+        await CheckConversionAsync(cancel);
+        await EtcdVersions.RequireAsync(request.NodeName, request.EtcdVersion, cancel);
+    }
 
     /// <exception cref="RegistryException">The registry cannot be in etcd, which several managers need.</exception>
     private async Task CheckConversionAsync(CancellationToken cancel)
@@ -254,7 +259,6 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             await desk.DisposeAsync();
         if (Registry is { } registry)
             await registry.DisposeAsync();
-        _audit.Dispose();
     }
 
     private async Task<bool> TryOpenEmbeddedAsync(SqliteStore? embedded)
@@ -298,9 +302,10 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         var federation = new PeerFollower(Registry, secrets, hold, NodeId, _time);
         Volatile.Write(ref _services,
             new ManagerApiServices(Registry, secrets,
-                new JoinService(Registry, secrets, _events, logger, CheckConversionAsync, needsEtcd: !Store.IsExternal))
+                new JoinService(Registry, secrets, _events, logger, CheckJoinAsync, needsEtcd: !Store.IsExternal))
             {
                 Part = this,
+                Removal = new ManagerRemoval(Store, Registry, NodeId, IsServing, _time),
                 Audit = _audit,
                 NoticeLostNode = Rollback.Notice,
                 Desk = desk,
@@ -437,9 +442,15 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private long? MajorityGeneration() => Serving().MaxBy(other => other.Incarnation) is { Token: not null } newest
         && newest.Token == Store.Record?.Token ? newest.Incarnation : null;
 
+    private bool IsServing(string nodeId) => nodeId == NodeId
+        ? IsWorking
+        : Peers.Reports.Any(report => report.NodeId == nodeId && IsServing(report) && report.Revision > 0);
+
+    private bool IsServing(ManagerReport report) =>
+        report.Store == "etcd" && report.ClusterId == _identity.Current.Membership.ClusterId && report.ConfirmedMsAgo is >= 0 and < 3000;
+
     /// <summary>The stores that other managers serve with a majority.</summary>
-    private IEnumerable<ServingStore> Serving() => Peers.Reports
-        .Where(r => r.Store == "etcd" && r.ClusterId == _identity.Current.Membership.ClusterId && r.ConfirmedMsAgo is >= 0 and < 3000)
+    private IEnumerable<ServingStore> Serving() => Peers.Reports.Where(IsServing)
         .Select(r => new ServingStore(Snapshot.Nodes.GetValueOrDefault(r.NodeId)?.Name ?? r.NodeId, r.Incarnation, r.StoreToken))
         .Concat(_directory.Views.Where(view => view.Serving)
             .Select(view => new ServingStore(view.Node, view.Position.Incarnation, view.StoreToken)));

@@ -22,6 +22,7 @@ internal sealed partial class ManagerStore
         Log.Step(_logger, "migrating the cluster state from SQLite to etcd: starting a single-member etcd cluster");
         await Process.StopAsync();
         RemoveData(except: null);
+        var isBackedUp = false;
         try
         {
             await Process.StartAsync(record);
@@ -37,6 +38,7 @@ internal sealed partial class ManagerStore
                 await import.PutAsync([conversion.ToPut()], cancel);
                 await import.DeleteAsync(content.Items.Select(item => item.Key).Except(now.Items.Select(item => item.Key)), cancel);
             }, cancel);
+            isBackedUp = await Archive.TrySaveAsync("conversion", () => ReadOwnAsync(cancel));
             record.Save(_options.State);
             Record = record;
             Switch.Replace(etcd);
@@ -51,13 +53,15 @@ internal sealed partial class ManagerStore
             throw;
         }
         await sqlite.DisposeAsync();
+        if (!isBackedUp)
+            Archive.KeepFiles(DatabaseFile + "*");
         RemoveDatabase();
     }
 
     /// <summary>Copies a registry into a new etcd of one member, in the place of this manager's present one, which goes on when that
     /// fails.</summary>
-    private async Task ReplaceClusterAsync(StoreRecord old, StoreIdentity identity, IReadOnlyList<Put> content, Action<string> step,
-        CancellationToken cancel)
+    private async Task ReplaceClusterAsync(StoreRecord old, StoreIdentity identity, IReadOnlyList<Put> content, bool isBackedUp,
+        Action<string> step, CancellationToken cancel)
     {
         var record = StoreRecord.NewCluster(Place, identity.Incarnation);
         EtcdStore etcd;
@@ -70,6 +74,8 @@ internal sealed partial class ManagerStore
             step($"started a new single-member etcd cluster (cluster token {record.Token}), separate from the old one");
             etcd = await FillAsync(identity, content, null, cancel);
             step($"wrote {content.Count} keys to the new etcd (cluster state generation {identity.Incarnation})");
+            if (!isBackedUp)
+                Archive.KeepFiles(old.DataDirectory);
             record.Save(_options.State);
         }
         catch
@@ -94,7 +100,7 @@ internal sealed partial class ManagerStore
         {
             await Process.StopAsync();
             RemoveData(except: old.DataDirectory);
-            await Process.StartAsync(old);
+            await StartProcessAsync(old);
         }
         catch (Exception e) when (e is RegistryStoreException or IOException)
         {
@@ -141,7 +147,6 @@ internal sealed partial class ManagerStore
             throw new TooLargeException($"{problem}; make the object smaller or remove it, then try again");
     }
 
-    /// <summary>The CA's key is in it: it must not lie about for ever, and a backup of today is better.</summary>
     private void RemoveDatabase()
     {
         foreach (var file in Directory.EnumerateFiles(_options.State, DatabaseFile + "*"))

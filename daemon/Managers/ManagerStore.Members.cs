@@ -8,16 +8,6 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
-/// <param name="Status">Null: it does not answer, or its address now belongs to another etcd cluster.</param>
-internal sealed record MemberState(Member Member, StatusResponse? Status)
-{
-    public bool Reachable => Status is { Leader: not 0 };
-
-    public bool Votes => !Member.IsLearner;
-
-    public string Peer => Member.PeerURLs.FirstOrDefault() ?? "";
-}
-
 internal sealed partial class ManagerStore
 {
     /// <summary>Two voters need both to run, so removing the third gains nothing, and it could no longer help when it returns.</summary>
@@ -38,37 +28,6 @@ internal sealed partial class ManagerStore
 
     // Attempts in a row at which the local member ran but did not serve, although the others had a majority.
     private int _hangs;
-
-    /// <summary>The members with what each says; asked all at once.</summary>
-    /// <exception cref="RegistryStoreException">No member answers.</exception>
-    public static async Task<IReadOnlyList<MemberState>> MembersAsync(EtcdStore store, CancellationToken cancel)
-    {
-        var client = store.Client;
-        var list = await client.ReadAsync(EtcdMethods.MemberList, new MemberListRequest(), MemberListResponse.Parser, cancel,
-            needsLeader: false);
-        store.ThrowIfOther(list.Header);
-        return await Task.WhenAll(list.Members.Select(async member =>
-        {
-            if (member.ClientURLs.Count == 0)
-                return new MemberState(member, null);
-            try
-            {
-                var status = await client.StatusAsync(new Uri(member.ClientURLs[0]), cancel);
-                return new MemberState(member, status.Header.ClusterId == store.EtcdClusterId ? status : null);
-            }
-            catch (GrpcException)
-            {
-                return new MemberState(member, null);
-            }
-        }));
-    }
-
-    /// <summary>Whether the voters that answer are still a majority without a member.</summary>
-    public static bool IsSafeWithout(IReadOnlyList<MemberState> members, ulong id)
-    {
-        var left = members.Where(m => m.Votes && m.Member.ID != id).ToList();
-        return left.Count > 0 && left.Count(m => m.Reachable) >= (left.Count / 2) + 1;
-    }
 
     /// <summary>Makes room for a manager: converts SQLite, removes what is in the way, adds it as a learner.</summary>
     /// <exception cref="RegistryException">It cannot be added now.</exception>
@@ -121,7 +80,7 @@ internal sealed partial class ManagerStore
     private async Task<StoreJoinResponse> AddLearnerAsync(EtcdStore store, StoreJoinRequest request, bool isStrict,
         CancellationToken cancel)
     {
-        var members = await MembersAsync(store, cancel);
+        var members = await EtcdMembers.ListAsync(store, cancel);
         foreach (var member in members)
         {
             // Who asks for a place has no data: a member at its address is what it was before its disk was lost.
@@ -131,12 +90,12 @@ internal sealed partial class ManagerStore
             // The learner may never start, so the leader removes a dead voter later.
             if (!isItself && member.Votes && !isStrict)
                 continue;
-            if (!IsSafeWithout(members, member.Member.ID))
-                throw Refuse.Conflict("no-quorum", "member", member.Peer,
+            if (!EtcdMembers.IsSafeWithout(members, member.Member.ID))
+                throw Refuse.Conflict(ErrorCodes.NoQuorum, "member", member.Peer,
                     "cannot add a manager: this dead etcd member has to be removed first, but too few managers would remain for a majority",
                     "start the managers that 'overlaynet node ls --managers' lists as unreachable; if they are lost for good, " +
                         "see 'overlaynet recover --help'");
-            await RemoveMemberAsync(store, member,
+            await RemoveMemberAsync(store, members, member,
                 isItself ? "its manager is rejoining with an empty disk" : "the member is unreachable and a new manager is joining",
                     cancel);
         }
@@ -155,9 +114,10 @@ internal sealed partial class ManagerStore
         };
     }
 
-    private async Task RemoveMemberAsync(EtcdStore store, MemberState member, string why, CancellationToken cancel)
+    private async Task RemoveMemberAsync(EtcdStore store, IReadOnlyList<MemberState> members, MemberState member, string why,
+        CancellationToken cancel)
     {
-        if (await EtcdMembership.RemoveAsync(store.Client, member.Member.ID, cancel))
+        if (await EtcdMembers.RemoveAsync(store, members, member, cancel))
             Log.MemberRemoved(_logger, member.Member.Name, member.Peer, why);
     }
 
@@ -228,11 +188,11 @@ internal sealed partial class ManagerStore
 
     /// <summary>Members are restarted one by one, and none while another is away.</summary>
     private static async Task<bool> MayRestartAsync(EtcdStore store, bool isTurn, CancellationToken cancel) =>
-        isTurn && (await MembersAsync(store, cancel)).All(m => m.Reachable);
+        isTurn && (await EtcdMembers.ListAsync(store, cancel)).All(m => m.Reachable);
 
     private async Task LeadAsync(EtcdStore store, IReadOnlyCollection<string> managers, CancellationToken cancel)
     {
-        var members = await MembersAsync(store, cancel);
+        var members = await EtcdMembers.ListAsync(store, cancel);
         foreach (var member in members)
         {
             var isNobodys = !managers.Contains(member.Peer);
@@ -255,20 +215,12 @@ internal sealed partial class ManagerStore
             if (!(isNobodys && IsSuspectFor(member, isNobodys && member.Status is null ? TimeSpan.FromSeconds(2) : TimeSpan.FromSeconds(1)))
                 && !isDead)
                 continue;
-            if (!IsSafeWithout(members, member.Member.ID))
+            if (!EtcdMembers.IsSafeWithout(members, member.Member.ID))
             {
                 Log.PutOff(_logger, $"removal of etcd member {member.Member.Name}", "the remaining members would have no majority");
                 continue;
             }
-            if (member.Member.Name == Place.Name)
-            {
-                // This manager itself goes: somebody else leads, and removes it.
-                if (members.FirstOrDefault(m => m.Reachable && m.Votes && m.Member.ID != member.Member.ID) is { } successor)
-                    await store.Client.Channel(new Uri(Place.ClientUrl)).CallAsync(EtcdMethods.MoveLeader,
-                        new MoveLeaderRequest { TargetID = successor.Member.ID }, MoveLeaderResponse.Parser, DutyCall, cancel);
-                return;
-            }
-            await RemoveMemberAsync(store, member,
+            await RemoveMemberAsync(store, members, member,
                 isNobodys
                     ? "the member does not belong to any manager"
                     : _replaced.Contains(member.Member.ID) ? "the member is unreachable and another manager has joined"
@@ -326,12 +278,18 @@ internal sealed partial class ManagerStore
         // The first attempt after a start needs nobody's opinion, and new data would not help on a disk that takes no writes.
         if ((!isBroken && Switch is null && Trouble.Length == 0) || StateDisk.Problem(_options.State) is not null)
             return false;
-        var others = KnownManagers().Select(api => new UriBuilder(api) { Port = _options.EtcdClientPort }.Uri)
-            .Concat(OtherClients(record)).Except([new Uri(Place.ClientUrl)]);
-        var standing = await MemberStanding.AskAsync(ClientOptions([.. others]), Place, record, cancel);
+        var standing = (await AskOthersAsync(record, cancel)).Standing;
         // A member whose log contradicts the majority's can also hang at its start instead of crashing.
         _hangs = Switch is null && record.Incarnation > 0 && standing == Standing.Member && Process.Running is not null ? _hangs + 1 : 0;
         return standing == Standing.Removed || (isBroken && standing != Standing.Unknown) || _hangs >= MaxHangs;
+    }
+
+    /// <summary>What a majority of the other etcd members says about this manager's member.</summary>
+    public Task<MemberStanding> AskOthersAsync(StoreRecord record, CancellationToken cancel)
+    {
+        var others = KnownManagers().Select(api => new UriBuilder(api) { Port = _options.EtcdClientPort }.Uri)
+            .Concat(OtherClients(record)).Except([new Uri(Place.ClientUrl)]);
+        return MemberStanding.AskAsync(ClientOptions([.. others]), Place, record, cancel);
     }
 
     /// <summary>Client addresses of the others, from their peer addresses: all managers use the same pair of ports.</summary>

@@ -62,7 +62,9 @@ internal sealed partial class ManagerStore
 
     /// <summary>Takes the store's place in a new cluster of one member.</summary>
     /// <param name="content">What it shall hold.</param>
-    public async Task ReplaceAsync(StoreIdentity identity, IReadOnlyList<Put> content, Action<string> step, CancellationToken cancel)
+    /// <param name="isBackedUp">False: the files of the present store are kept.</param>
+    public async Task ReplaceAsync(StoreIdentity identity, IReadOnlyList<Put> content, bool isBackedUp, Action<string> step,
+        CancellationToken cancel)
     {
         if (Record is not null)
             ThrowIfTooLarge(content);
@@ -70,9 +72,9 @@ internal sealed partial class ManagerStore
         {
             // etcd cannot listen on an address that is gone. SQLite needs none, and lets the manager move.
             if (Record is { } record && HostFacts.Has(Place.OnHost().Address))
-                await ReplaceClusterAsync(record, identity, content, step, cancel);
+                await ReplaceClusterAsync(record, identity, content, isBackedUp, step, cancel);
             else
-                await ReplaceDatabaseAsync(identity, content, step, cancel);
+                await ReplaceDatabaseAsync(identity, content, isBackedUp, step, cancel);
             Trouble = "";
         }, cancel);
     }
@@ -99,7 +101,8 @@ internal sealed partial class ManagerStore
             {
                 await sqlite.SealAsync(true, cancel);
                 var content = Puts((await sqlite.RangeAsync("", cancel: cancel)).Items);
-                await ReplaceDatabaseAsync(sqlite.Identity with { Incarnation = to }, With(content, records), _ => { }, cancel);
+                await ReplaceDatabaseAsync(sqlite.Identity with { Incarnation = to }, With(content, records), isBackedUp: true, _ => { },
+                    cancel);
             }
             catch when (Switch.Current == sqlite)
             {
@@ -138,12 +141,12 @@ internal sealed partial class ManagerStore
             Remember(store);
     }
 
-    private async Task ReplaceDatabaseAsync(StoreIdentity identity, IReadOnlyList<Put> content, Action<string> step,
+    private async Task ReplaceDatabaseAsync(StoreIdentity identity, IReadOnlyList<Put> content, bool isBackedUp, Action<string> step,
         CancellationToken cancel)
     {
         if (Switch is null && Record is null)
         {
-            Previous.Keep(File.Exists(DatabasePath) ? DatabaseFile + "*" : "etcd-*");
+            Archive.KeepFiles(OwnFiles);
             StoreRecord.Delete(_options.State);
             _damage = null;
         }
@@ -168,13 +171,15 @@ internal sealed partial class ManagerStore
         }
         if (Record is not null)
         {
-            await LeaveEtcdAsync(next);
+            await LeaveEtcdAsync(next, isBackedUp);
             step("switched from etcd to SQLite, because this host no longer has the manager's address");
             return;
         }
         SqliteStore store;
         try
         {
+            if (!isBackedUp)
+                Archive.KeepFiles(DatabaseFile, DatabaseFile + "-wal");
             // With the old one's log beside it, the new one would be damaged; closed, it has none, unless it could not be opened at all.
             File.Delete(DatabasePath + "-wal");
             File.Delete(DatabasePath + "-shm");
@@ -195,9 +200,11 @@ internal sealed partial class ManagerStore
     }
 
     /// <summary>The database counts from the moment that the record is gone.</summary>
-    private async Task LeaveEtcdAsync(string database)
+    private async Task LeaveEtcdAsync(string database, bool isBackedUp)
     {
         await Process.StopAsync();
+        if (!isBackedUp)
+            Archive.KeepFiles(OwnFiles);
         SqliteStore.Remove(DatabasePath);
         FileOps.Rename(database, DatabasePath);
         SqliteStore.Remove(database);
@@ -209,7 +216,7 @@ internal sealed partial class ManagerStore
             Switch = new StoreSwitch(store);
         else
             await Switch.Replace(store).DisposeAsync();
-        Previous.Keep("etcd-*");
+        RemoveData(except: null);
     }
 
     private async Task WithGateAsync(Func<Task> action, CancellationToken cancel)
@@ -229,6 +236,19 @@ internal sealed partial class ManagerStore
         }
     }
 
+    /// <summary>Reads what is on this host's disk, whatever the other managers have. Its etcd must be stopped.</summary>
+    /// <exception cref="RegistryStoreException">It is missing or damaged.</exception>
+    private async Task<BackupFile> ReadOwnAsync(CancellationToken cancel)
+    {
+        var self = _identity.Current.Membership;
+        if (Record is { } record && !IsDataLost(record))
+            return await new EtcdDataReader(self, _time)
+                .ReadAsync(Process.DataPath(record), Path.Combine(_options.State, "etcd-export"), cancel);
+        return Record is null && Switch?.Current is SqliteStore sqlite
+            ? BackupFile.Of(sqlite.Identity, await sqlite.RangeAsync("", cancel: cancel), self.NodeName, confirmed: true, _time.GetUtcNow())
+            : throw new RegistryStoreException(_damage ?? "this manager has no complete copy of the cluster state");
+    }
+
     /// <summary>A member that has been started without a majority serves nobody.</summary>
     private async Task<BackupFile> ExportFromDiskAsync(StoreRecord record, CancellationToken cancel)
     {
@@ -238,8 +258,7 @@ internal sealed partial class ManagerStore
             await Process.StopAsync();
             try
             {
-                backup = await new EtcdDataReader(_identity.Current.Membership, _time)
-                    .ReadAsync(Process.DataPath(record), Path.Combine(_options.State, "etcd-export"), cancel);
+                backup = await ReadOwnAsync(cancel);
                 _failedRead = null;
             }
             catch (RegistryStoreException e)

@@ -48,7 +48,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         _loggers = loggers;
         _logger = loggers.CreateLogger<ManagerStore>();
         Process = new EtcdProcess(() => Place);
-        Previous = new PreviousStores(options.State, time);
+        Archive = new StoreArchive(options.State, time, _logger);
         try
         {
             Record = StoreRecord.Load(options.State);
@@ -64,7 +64,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
 
     public EtcdProcess Process { get; }
 
-    public PreviousStores Previous { get; }
+    public StoreArchive Archive { get; }
 
     /// <summary>Null: SQLite.</summary>
     public StoreRecord? Record { get; private set; }
@@ -88,8 +88,14 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     public bool HasData => Record is { Incarnation: > 0 } record && !IsDataLost(record) && !Process.IsUnstable
         && (Switch is not null || record.DataDirectory != _failedRead?.DataDirectory);
 
+    /// <summary>Some of the registry may be on this host's disk, usable or not.</summary>
+    public bool HasFiles =>
+        Record is not null || OwnFiles.Any(pattern => Directory.EnumerateFileSystemEntries(_options.State, pattern).Any());
+
     /// <summary>What hinders, or empty.</summary>
     public string Trouble { get; private set; } = "";
+
+    private string[] OwnFiles => Record is { } record ? [record.DataDirectory] : [DatabaseFile + "*", "etcd-*"];
 
     private string DatabasePath => Path.Combine(_options.State, DatabaseFile);
 
@@ -201,15 +207,20 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     }
 
     /// <summary>This node is no manager any more: ends its etcd and removes what it held of the registry.</summary>
-    public async Task RemoveAsync()
+    /// <param name="backupOccasion">Names the backup that is saved first; null: the other managers have all of the registry.</param>
+    public async Task RemoveAsync(string? backupOccasion)
     {
+        var keepsFiles = backupOccasion is not null && HasFiles && !await Archive.TrySaveAsync(backupOccasion,
+            () => ExportAsync(_identity.Current.Membership.NodeName, isPolled: false, CancellationToken.None));
         await DisposeAsync();
         await Process.StopAsync();
-        StoreRecord.Delete(_options.State);
-        Record = null;
+        if (keepsFiles)
+            Archive.KeepFiles(OwnFiles);
+        // The record goes last: data without a record would be taken for a damaged store.
         RemoveData(except: null);
         RemoveDatabase();
-        Previous.Delete();
+        StoreRecord.Delete(_options.State);
+        Record = null;
     }
 
     public EtcdClientOptions ClientOptions(IReadOnlyList<Uri>? members = null) => new()
@@ -241,10 +252,10 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             (store is null ? "no OverlayNet cluster state" : $"the state of another cluster, {store.Identity.ClusterId}"));
     }
 
-    /// <summary>Becomes a new etcd member. The present data stays until another manager has agreed, and is then kept aside.</summary>
+    /// <summary>Becomes a new etcd member. The present data stays until another manager has agreed, and is then archived.</summary>
     private async Task JoinStoreAsync(CancellationToken cancel)
     {
-        await EtcdProgram.RequireAsync();
+        var version = await EtcdProgram.RequireAsync();
         await Process.StopAsync();
         var answer = await _join(new StoreJoinRequest
         {
@@ -252,6 +263,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             PeerUrl = Place.PeerUrl,
             ClientUrl = Place.ClientUrl,
             Incarnation = NewestElsewhere(),
+            EtcdVersion = version?.ToString(),
         }, cancel);
         var record = new StoreRecord
         {
@@ -260,13 +272,17 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             InitialCluster = answer.InitialCluster,
             InitialState = "existing",
         };
-        if (Record is not { Incarnation: 0 })
-            Previous.Keep(Record?.DataDirectory ?? (Switch is null ? "etcd-*" : DatabaseFile + "*"));
-        if (Record is not null || Switch is not null)
-            Log.Rebuilding(_logger, Previous.Folder);
+        // A member that has never served has nothing but a partial copy of the others' data.
+        if (Record is not { Incarnation: 0 } && HasFiles)
+        {
+            Log.Rebuilding(_logger);
+            if (!await Archive.TrySaveAsync("rebuild", () => ReadOwnAsync(cancel)))
+                Archive.KeepFiles(OwnFiles);
+        }
         record.Save(_options.State);
         Record = record;
         RemoveData(except: record.DataDirectory);
+        RemoveDatabase();
     }
 
     /// <summary>Until this machine's member is a voter that serves.</summary>
@@ -396,9 +412,8 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         [LoggerMessage(4, LogLevel.Information, "cluster database: this manager's etcd member was promoted from learner to voting member")]
         public static partial void Promoted(ILogger logger);
 
-        [LoggerMessage(5, LogLevel.Warning,
-            "cluster database: rebuilding this manager's store from the other managers; its old data is kept in {Folder}")]
-        public static partial void Rebuilding(ILogger logger, string folder);
+        [LoggerMessage(5, LogLevel.Warning, "cluster database: rebuilding this manager's store from the other managers")]
+        public static partial void Rebuilding(ILogger logger);
 
         [LoggerMessage(6, LogLevel.Information, "cluster database: {Step}")]
         public static partial void Step(ILogger logger, string step);

@@ -17,19 +17,23 @@ internal enum Standing
     Member,
 }
 
-/// <summary>Asks the other etcd members, which works while the local one does not.</summary>
-internal static class MemberStanding
+/// <summary>The answer of the other etcd members, which can be asked while the local one does not work.</summary>
+/// <param name="Incarnation">Of the registry that they have.</param>
+/// <param name="Revision">Of that registry.</param>
+internal readonly record struct MemberStanding(Standing Standing, long Incarnation, long Revision)
 {
     /// <param name="others">With the other members' client addresses.</param>
-    public static async Task<Standing> AskAsync(EtcdClientOptions others, EtcdPlace place, StoreRecord record, CancellationToken cancel)
+    public static async Task<MemberStanding> AskAsync(EtcdClientOptions others, EtcdPlace place, StoreRecord record,
+        CancellationToken cancel)
     {
         if (others.Members.Count == 0)
-            return Standing.Unknown;
+            return default;
         await using var client = new EtcdClient(others with { Discover = false });
-        return (await Task.WhenAll(others.Members.Select(other => AskAsync(client.Channel(other), place, record, cancel)))).Max();
+        return (await Task.WhenAll(others.Members.Select(other => AskAsync(client.Channel(other), place, record, cancel))))
+            .MaxBy(answer => answer.Standing);
     }
 
-    private static async Task<Standing> AskAsync(EtcdChannel other, EtcdPlace place, StoreRecord record, CancellationToken cancel)
+    private static async Task<MemberStanding> AskAsync(EtcdChannel other, EtcdPlace place, StoreRecord record, CancellationToken cancel)
     {
         try
         {
@@ -37,19 +41,22 @@ internal static class MemberStanding
             var identity = await other.CallAsync(EtcdMethods.Range,
                 new RangeRequest { Key = ByteString.CopyFromUtf8(EtcdStore.DefaultPrefix + EtcdStore.IdentityKey) },
                 RangeResponse.Parser, EtcdClient.AttemptTimeout, cancel);
-            if (identity.Kvs is not [var stored]
-                || JsonSerializer.Deserialize(stored.Value.Span, EtcdJson.Default.StoreIdentity).Incarnation < record.Incarnation)
-                return Standing.Unknown;
+            if (identity.Kvs is not [var stored])
+                return default;
+            var incarnation = JsonSerializer.Deserialize(stored.Value.Span, EtcdJson.Default.StoreIdentity).Incarnation;
+            if (incarnation < record.Incarnation)
+                return default;
             var list = await other.CallAsync(
                 EtcdMethods.MemberList, new MemberListRequest(), MemberListResponse.Parser, EtcdClient.AttemptTimeout, cancel);
             // One member alone may be a manager that was rolled back to before the others joined.
-            return list.Members.FirstOrDefault(member => member.PeerURLs.Contains(place.PeerUrl)) is not { } own
+            var standing = list.Members.FirstOrDefault(member => member.PeerURLs.Contains(place.PeerUrl)) is not { } own
                 ? list.Members.Count > 1 || record.Incarnation == 0 ? Standing.Removed : Standing.Outside
                 : record.InitialState == "existing" && record.DataDirectory != $"etcd-{own.ID:x}" ? Standing.Removed : Standing.Member;
+            return new(standing, incarnation, identity.Header.Revision);
         }
         catch (GrpcException)
         {
-            return Standing.Unknown;
+            return default;
         }
     }
 }

@@ -21,7 +21,7 @@ public sealed record StoreRecord
     public required string InitialState { get; init; }
     public long Incarnation { get; init; }
 
-    private const string FileName = "store.json";
+    public const string FileName = "store.json";
 
     /// <summary>The record of a new etcd cluster with one member.</summary>
     public static StoreRecord NewCluster(EtcdPlace member, long incarnation)

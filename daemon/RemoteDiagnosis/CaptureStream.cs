@@ -50,7 +50,7 @@ internal sealed class CaptureStream(string socket, string state)
                 "stop one of the running captures");
         try
         {
-            using var ends = call.UntilAbortedOrStopping();
+            using var ends = call.BeginStream();
             using var process = Start(arguments);
             try
             {

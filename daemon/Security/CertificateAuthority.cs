@@ -78,6 +78,9 @@ public sealed class CertificateAuthority : IDisposable
     /// <summary>The life a certificate was given, without what it was dated back.</summary>
     public static TimeSpan LifeOf(X509Certificate2 certificate) => certificate.NotAfter - certificate.NotBefore - Backdated;
 
+    /// <summary>When a CA was made; its certificate is valid from years before that.</summary>
+    public static DateTimeOffset CreatedAt(X509Certificate2 authority) => authority.NotAfter.ToUniversalTime() - RootLife;
+
     /// <summary>A third of its life is left, or less: time for another.</summary>
     public static bool IsDueForRenewal(X509Certificate2 certificate, DateTimeOffset now) =>
         certificate.NotAfter - now < LifeOf(certificate) / 3;

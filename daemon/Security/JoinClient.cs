@@ -28,8 +28,9 @@ public sealed record JoinDetails
     /// <summary>The identity of a member that joins again; null for a new node.</summary>
     public NodeIdentity? Previous { get; init; }
 
-    /// <summary>Given the node's name and address, throws a <see cref="RegistryException"/> if this host cannot run etcd.</summary>
-    public Func<string, IPAddress, CancellationToken, Task> RequireEtcd { get; init; } = (_, _, _) => Task.CompletedTask;
+    /// <summary>Given the node's name and address, returns the version of this host's etcd, or throws if it cannot run one.</summary>
+    public Func<string, IPAddress, CancellationToken, Task<string?>> RequireEtcd { get; init; } =
+        (_, _, _) => Task.FromResult<string?>(null);
 }
 
 /// <summary>The joining node's side of a join.</summary>
@@ -129,8 +130,8 @@ public static class JoinClient
         catch (RegistryException e) when (e.Error.Code == "no-etcd" && !request.HasEtcd)
         {
             timeout.CancelAfter(EtcdChecksTimeout);
-            await details.RequireEtcd(request.NodeName, details.Address!, timeout.Token);
-            return await RequestAsync(manager, authority, request with { HasEtcd = true }, details, timeout);
+            var version = await details.RequireEtcd(request.NodeName, details.Address!, timeout.Token);
+            return await RequestAsync(manager, authority, request with { HasEtcd = true, EtcdVersion = version }, details, timeout);
         }
     }
 

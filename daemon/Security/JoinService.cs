@@ -11,7 +11,7 @@ namespace OverlayNet.Daemon.Security;
 /// <param name="checkStore">Throws a <see cref="RegistryException"/> if this manager's store cannot take another manager.</param>
 public sealed partial class JoinService(
     ClusterRegistry registry, ClusterSecrets secrets, EventLog? events = null, ILogger? logger = null,
-    Func<CancellationToken, Task>? checkStore = null, bool needsEtcd = true)
+    Func<JoinRequest, CancellationToken, Task>? checkStore = null, bool needsEtcd = true)
 {
     /// <summary>Silence after which a node of the same name and address may be joined again.</summary>
     private static readonly TimeSpan SilentBefore = TimeSpan.FromSeconds(5);
@@ -103,7 +103,7 @@ public sealed partial class JoinService(
                 "install etcd 3.4 or later on the joining host");
         try
         {
-            await (checkStore?.Invoke(cancel) ?? Task.CompletedTask);
+            await (checkStore?.Invoke(request, cancel) ?? Task.CompletedTask);
         }
         catch (RegistryException e)
         {

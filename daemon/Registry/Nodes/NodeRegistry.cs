@@ -77,7 +77,9 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
     }
 
     /// <summary>Makes a node a manager or a worker. Its daemon and the store's members follow.</summary>
-    public async Task<Written<Node>> SetRoleAsync(string reference, NodeRole role, string by = "local", CancellationToken cancel = default)
+    /// <param name="checkDeparture">Called within the transaction that takes a manager away; throws to refuse it.</param>
+    public async Task<Written<Node>> SetRoleAsync(string reference, NodeRole role, string by = "local", CancellationToken cancel = default,
+        Action<Snapshot>? checkDeparture = null)
     {
         var id = Resolve.Node(core.Current, reference).Id;
         var changes = false;
@@ -86,7 +88,12 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
             {
                 var before = draft.Require(Kinds.Node, id, reference);
                 changes = before.Role != role;
-                return changes ? PlanRole(draft, before, role) : before;
+                if (!changes)
+                    return before;
+                var after = PlanRole(draft, before, role);
+                if (before.Role == NodeRole.Manager)
+                    checkDeparture?.Invoke(draft.Snapshot);
+                return after;
             }, cancel);
         if (changes)
             core.Record(Kinds.Node, role == NodeRole.Manager ? "promote" : "demote", written.Value.Name, by, written.Revision);
@@ -111,13 +118,21 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
 
     /// <summary>Removes a node and every endpoint on it. Its daemon is told at its next heartbeat.</summary>
     /// <param name="force">Also a node whose daemon is heard of, or one with endpoints.</param>
-    public async Task<Written<Node>> RemoveAsync(
-        string reference, bool force = false, string by = "local", CancellationToken cancel = default)
+    /// <inheritdoc cref="SetRoleAsync" path="/param[@name='checkDeparture']"/>
+    public async Task<Written<Node>> RemoveAsync(string reference, bool force = false, string by = "local",
+        CancellationToken cancel = default, Action<Snapshot>? checkDeparture = null)
     {
         var node = Resolve.Node(core.Current, reference);
         while (true)
         {
-            var written = await core.WriteAsync(draft => PlanNodeRemoval(draft, node.Id, reference, force), cancel);
+            var written = await core.WriteAsync(
+                draft =>
+                {
+                    var planned = PlanNodeRemoval(draft, node.Id, reference, force);
+                    if (planned.Node.Role == NodeRole.Manager)
+                        checkDeparture?.Invoke(draft.Snapshot);
+                    return planned;
+                }, cancel);
             if (!written.Value.Done)
                 continue;
             liveness.Forget(node.Id);
@@ -154,7 +169,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
             $"remove it with 'overlaynet leave' on {before.Name}; it can then join again with a worker token");
         if (role == NodeRole.Worker && draft.Snapshot.Managers.Count() == 1)
             throw Refuse.Conflict("last-manager", "node", before.Name, "this node is the only manager",
-                "promote another node first: overlaynet node promote NODE");
+                "promote another node first: overlaynet node promote --wait NODE");
         // Two demotions at once must not both count the other as staying.
         draft.GuardUnchanged(Keys.Managers);
         draft.Mark(Keys.Managers, before.Id);

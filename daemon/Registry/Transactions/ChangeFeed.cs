@@ -61,14 +61,16 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
     /// <param name="incarnation">The incarnation that <paramref name="have"/> is of.</param>
     /// <param name="isPartial">The watcher's copy may lack objects, so it gets a snapshot that is at least as new.</param>
     /// <param name="pending">Of a watcher that sends heartbeats. Used while there are many watchers.</param>
+    /// <param name="last">Gives the last revision that the watcher may see, which ends the stream; or null while there is none.</param>
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(long? have, long incarnation, TimeProvider time,
-        [EnumeratorCancellation] CancellationToken cancel, bool isPartial = false, PendingKeepalive? pending = null)
+        [EnumeratorCancellation] CancellationToken cancel, bool isPartial = false, PendingKeepalive? pending = null,
+        Func<long?>? last = null)
     {
         Interlocked.Increment(ref _watchers);
         try
         {
             var rewinds = Volatile.Read(ref _rewinds);
-            await foreach (var piece in PiecesAsync(have, incarnation, isPartial, pending, time, cancel))
+            await foreach (var piece in PiecesAsync(have, incarnation, isPartial, pending, last, time, cancel))
             {
                 if (Volatile.Read(ref _rewinds) != rewinds)
                     yield break;
@@ -83,7 +85,7 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
     }
 
     private async IAsyncEnumerable<ReadOnlyMemory<byte>> PiecesAsync(long? have, long incarnation, bool isPartial,
-        PendingKeepalive? pending, TimeProvider time, [EnumeratorCancellation] CancellationToken cancel)
+        PendingKeepalive? pending, Func<long?>? last, TimeProvider time, [EnumeratorCancellation] CancellationToken cancel)
     {
         var next = have + 1;
         var isUpToDate = confirm is null;
@@ -109,6 +111,8 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
                 // One that another watcher was just sent is as good: what has happened since follows.
                 var oldest = Math.Max(newest.Revision - (revisions / 2), startsOver ? 0 : next - 1 ?? 0);
                 var (revision, pieces) = await _shared.OfAsync(newest, oldest, cancel);
+                if (revision > last?.Invoke())
+                    yield break;
                 (next, incarnation, isPartial) = (revision + 1, newest.Incarnation, false);
                 foreach (var piece in pieces)
                     yield return piece;
@@ -119,6 +123,12 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
             {
                 next = null;
                 continue;
+            }
+            if (last?.Invoke() is { } end)
+            {
+                foreach (var entry in lines.TakeWhile(entry => entry.Revision <= end))
+                    yield return entry.Line;
+                yield break;
             }
             if (_watchers > FewWatchers && lines.Sum(entry => (long)entry.Line.Length) is > 0 and <= MostJoinedBytes and var length)
             {

@@ -47,11 +47,11 @@ public sealed class EtcdMembershipTests
         Assert.Equal((0, 0), (old.Leader(), restored.Leader()));
         await (await EtcdStore.CreateAsync(old.Options(), new("cluster", 1), [])).DisposeAsync();
         await using var store = (await EtcdStore.OpenAsync(old.Options() with { Members = [old.Url(0), restored.Url(0)] }))!;
-        Assert.Single(await ManagerStore.MembersAsync(store, CancellationToken.None));
+        Assert.Single(await EtcdMembers.ListAsync(store, CancellationToken.None));
 
         old.Kill(0);
 
-        await Assert.ThrowsAnyAsync<RegistryStoreException>(() => ManagerStore.MembersAsync(store, CancellationToken.None));
+        await Assert.ThrowsAnyAsync<RegistryStoreException>(() => EtcdMembers.ListAsync(store, CancellationToken.None));
         Wait.Until("the store is not confirmed", () => store.SinceConfirmed > TimeSpan.FromSeconds(4));
     }
 

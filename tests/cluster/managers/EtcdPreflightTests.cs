@@ -47,6 +47,26 @@ public sealed class EtcdPreflightTests : IDisposable
     }
 
     [Fact]
+    public void An_etcd_that_is_older_than_the_clusters_is_refused_however_the_node_would_become_a_manager()
+    {
+        const string refusal = "node2 has etcd 3.4.23, and the other managers run etcd 3.5";
+        ReplaceEtcd(Manager, "[ $1 != --version ] || exec echo 'etcd Version: 3.5.16'; exec /usr/bin/etcd \"$@\"");
+        ReplaceEtcd(Other, "[ $1 != --version ] || exec echo 'etcd Version: 3.4.23'; exec /usr/bin/etcd \"$@\"");
+
+        Assert.Contains(refusal, Other.TryCli("join", "--token", Recovery.Token(Manager, "manager"), Manager.Address).Error);
+        JoinAsWorker();
+        Assert.Contains(refusal, Manager.TryCli("node", "promote", Other.Name).Error);
+        AssertUnchanged();
+
+        Other.Stop();
+        Manager.Cli("node", "promote", Other.Name);
+        Other.Start();
+        string Listed() => Manager.Cli("node", "ls", "--managers").Output;
+        Wait.Until("the managers' list names the versions", () => Listed().Contains(refusal), seen: Listed);
+        Assert.Contains("(sqlite)", Listed());
+    }
+
+    [Fact]
     public void No_node_is_promoted_if_a_later_one_is_refused()
     {
         JoinAsWorker();

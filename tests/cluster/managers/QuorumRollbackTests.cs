@@ -53,7 +53,8 @@ public sealed class QuorumRollbackTests
         Assert.Equal(before, Generation(nodes[0]));
         nodes[0].Cli("network", "inspect", "unused");
         Assert.Equal(rotates, nodes[1].TryCli("endpoint", "inspect", "meanwhile").Code == 0);
-        Assert.Single(Directory.GetFiles($"{nodes[0].State}/previous-stores", "registry.db", SearchOption.AllDirectories));
+        Assert.Contains("unused", nodes[0].Cli("restore", "--dry-run", NamedBackup(nodes[0], "rebuild")).Output);
+        Assert.Empty(Directory.GetFiles(nodes[0].State, "registry.db*", SearchOption.AllDirectories));
     }
 
     [Fact]

@@ -31,9 +31,11 @@ public sealed class RebuildTests
         RollBack(nodes[2]);
         Whole();
         Assert.Equal(generation, Generation(nodes[2]));
+        nodes[2].Cli("restore", "--dry-run", NamedBackup(nodes[2], "rebuild"));
 
         nodes[1].Cli("node", "demote", "node3");
-        Wait.Until("the worker has no copy of the CA key", () => !Directory.Exists($"{nodes[2].State}/previous-stores"), Limit);
+        Wait.Until("the worker has no store", () => Directory.GetDirectories(nodes[2].State, "etcd-*").Length == 0, Limit);
+        Assert.Contains($"the files of a store without a backup are in {nodes[2].State}/previous-stores/", Status(nodes[2]));
 
         void Whole()
         {

@@ -21,6 +21,10 @@ internal static class Recovery
     public static void UntilStatus(ClusterNode node, string text) =>
         Wait.Until($"{node.Name} says '{text}'", () => Status(node).Contains(text, StringComparison.Ordinal), Limit, () => Seen(node));
 
+    /// <summary>The backup of a node's previous store, as its <c>status</c> names it.</summary>
+    public static string NamedBackup(ClusterNode node, string occasion) =>
+        Assert.Single(Status(node).Split([' ', ';']), word => word.StartsWith($"{node.State}/backups/before-{occasion}-"));
+
     public static void RollBack(params ClusterNode[] nodes)
     {
         Array.ForEach(nodes, node => node.PowerOff());

@@ -181,6 +181,8 @@ internal sealed class ApiClient : IDisposable
                 "overlaynet: stale: no quorum of managers is reachable, so this output comes from the node's cached state and may be " +
                     "out of date");
         }
+        foreach (var warning in response.Headers.Warning.Where(warning => warning.Code == Protocol.OperatorWarning))
+            Console.Error.WriteLine($"overlaynet: warning: {Printable.Line(warning.Text.Trim('"'))}");
         if (response.IsSuccessStatusCode)
             return response;
         using (response)

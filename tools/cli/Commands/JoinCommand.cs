@@ -117,7 +117,9 @@ internal static class LeaveCommand
         };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var left = await api.PostAsync(parsed.GetValue(force) ? "/v1/leave?force=true" : "/v1/leave", cancellation);
+            byte[] left = [];
+            await ManagerChanges.WhenReadyAsync(parsed, async () => left = await api.Patiently()
+                .PostAsync(parsed.GetValue(force) ? "/v1/leave?force=true" : "/v1/leave", cancellation), cancellation);
             parsed.InvocationConfiguration.Output.WriteLine("Node left the cluster.");
             if (left.Length == 0)
                 return;

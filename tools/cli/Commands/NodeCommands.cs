@@ -18,10 +18,11 @@ internal static class NodeCommands
         Availability(shell, "pause", NodeAvailability.Pause, "Pause nodes: refuse new endpoints, but keep existing endpoints in service."),
         Availability(shell, "activate", NodeAvailability.Active, "Return drained or paused nodes to service."),
         Label(shell),
-        Role(shell, "promote", "Promote workers to managers, which replicate the cluster state."),
-        Role(shell, "demote", "Demote managers to workers, provided that the remaining managers keep a quorum."),
+        Promote(shell),
+        Demote(shell),
         Objects.Remove(shell, "node", "/v1/nodes", "Permanently remove nodes from the cluster.", "node rm node3",
-            force: "Remove a node even if its daemon is running or it has endpoints. The endpoints are removed too."),
+            force: "Remove a node even if its daemon is running or it has endpoints. The endpoints are removed too.",
+            finish: ManagerChanges.DepartAsync),
     };
 
     private static CliCommand Label(Shell shell)
@@ -121,15 +122,38 @@ internal static class NodeCommands
         output.WriteLine($"Cluster database ({managers.Store}): {managers.Summary}.");
     }
 
-    private static CliCommand Role(Shell shell, string verb, string description)
+    private static CliCommand Promote(Shell shell)
     {
         var references = Objects.References("NODE", "node", "/v1/nodes", shell);
-        var command = new CliCommand(verb, description, $"node {verb} node2") { references };
-        shell.Action(command, (parsed, api, cancellation) => Objects.EachAsync(parsed, parsed.GetValue(references)!,
-            verb == "promote" && parsed.GetValue(references) is [_, _, ..]
-                ? reference => CheckPromotionAsync(api, reference, cancellation)
-                : Look(api, cancellation),
-            reference => api.PostAsync($"/v1/nodes/{Text.Escape(reference)}/{verb}", cancellation)));
+        var wait = new Option<bool>("--wait")
+        {
+            Description = "Wait up to 2 minutes until the new managers hold the cluster state and vote.",
+        };
+        var command = new CliCommand("promote", "Promote workers to managers, which replicate the cluster state.",
+            "node promote node2", "node promote --wait node2") { wait, references };
+        shell.Action(command, async (parsed, api, cancellation) =>
+        {
+            List<Node> promoted = [];
+            await Objects.EachAsync(parsed, parsed.GetValue(references)!, reference => CheckPromotionAsync(api, reference, cancellation),
+                async reference => promoted.Add(ApiClient.Parse(
+                    await api.PostAsync($"/v1/nodes/{Text.Escape(reference)}/promote", cancellation), OverlayNetJson.Default.Node)));
+            if (parsed.GetValue(wait))
+                await ManagerChanges.WaitForVotesAsync(parsed, api, promoted, cancellation);
+        });
+        return command;
+    }
+
+    private static CliCommand Demote(Shell shell)
+    {
+        var references = Objects.References("NODE", "node", "/v1/nodes", shell);
+        var command = new CliCommand("demote",
+            "Demote managers to workers, once the remaining managers hold the cluster state and have a quorum.", "node demote node2")
+        {
+            references,
+        };
+        shell.Action(command, async (parsed, api, cancellation) => await ManagerChanges.DepartAsync(parsed, api,
+            await Objects.LookAtAllAsync(parsed, parsed.GetValue(references)!, Look(api, cancellation)),
+            reference => api.PostAsync($"/v1/nodes/{Text.Escape(reference)}/demote", cancellation), cancellation));
         return command;
     }
 

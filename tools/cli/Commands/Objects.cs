@@ -119,8 +119,10 @@ internal static class Objects
     }
 
     /// <param name="force">What <c>--force</c> does; null: there is no such flag.</param>
+    /// <param name="finish">Takes the place of <see cref="FinishAsync"/>.</param>
     public static CliCommand Remove(Shell shell, string noun, string path, string description, string example,
-        Option<string?>? network = null, string? force = null)
+        Option<string?>? network = null, string? force = null,
+        Func<ParseResult, ApiClient, IReadOnlyList<string>, Func<string, Task>, CancellationToken, Task>? finish = null)
     {
         var forced = new Option<bool>("--force", "-f") { Description = force };
         var references = References(noun.Split(' ')[^1].ToUpperInvariant(), noun, path, shell);
@@ -130,13 +132,13 @@ internal static class Objects
             command.Options.Add(network);
         if (force is not null)
             command.Options.Add(forced);
-        shell.Action(command, (parsed, api, cancellation) =>
+        shell.Action(command, async (parsed, api, cancellation) =>
         {
             var isForced = force is not null && parsed.GetValue(forced);
-            return EachAsync(
-                parsed, parsed.GetValue(references)!,
-                reference => MayRemoveAsync(api, path, reference, parsed, network, isForced, cancellation),
-                reference => api.DeleteAsync(PathOf(path, reference, parsed, network, isForced), cancellation));
+            var distinct = await LookAtAllAsync(parsed, parsed.GetValue(references)!,
+                reference => MayRemoveAsync(api, path, reference, parsed, network, isForced, cancellation));
+            Task RemoveAsync(string reference) => api.DeleteAsync(PathOf(path, reference, parsed, network, isForced), cancellation);
+            await (finish?.Invoke(parsed, api, distinct, RemoveAsync, cancellation) ?? FinishAsync(parsed, distinct, RemoveAsync));
         });
         return command;
     }

@@ -74,7 +74,7 @@ public sealed class ApiFixture : IAsyncDisposable
         });
         var app = builder.Build();
         var join = new JoinService(registry, secrets, events,
-            checkStore: _ => throw Refuse.Conflict("no-etcd", "node", null, "this fixture has no etcd", "use a cluster test"));
+            checkStore: (_, _) => throw Refuse.Conflict("no-etcd", "node", null, "this fixture has no etcd", "use a cluster test"));
         ManagerApi.Map(app, new ManagerApiServices(registry, secrets, join));
         await app.StartAsync();
         return new ApiFixture(directory, store, registry, identity, events, app) { RefusedCertificates = refused };

@@ -26,7 +26,6 @@ internal enum DaemonCondition
 /// <summary>A node as it can be seen from outside its daemon: desired state from the daemon or from its disk, and the kernel.</summary>
 internal sealed class NodeView : IDisposable
 {
-    private const int SolSocket = 1, PeerCredentials = 17, CredentialsLength = 12;
 
     // A busy daemon answers its status at once; one that takes this long is of no use to anybody.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
@@ -154,9 +153,7 @@ internal sealed class NodeView : IDisposable
         try
         {
             socket.Connect(new UnixDomainSocketEndPoint(path));
-            var credentials = new byte[CredentialsLength];
-            return socket.GetRawSocketOption(SolSocket, PeerCredentials, credentials) >= sizeof(int)
-                && BitConverter.ToInt32(credentials) is > 0 and var pid ? pid : null;
+            return PeerCredentials.Of(socket).Pid is > 0 and var pid ? pid : null;
         }
         catch (SocketException)
         {
