@@ -13,7 +13,7 @@ Summary: Overlay networks, names and virtual IPs for containers
 License: Apache-2.0
 # rpmbuild adds the libraries that the programs link to. OpenSSL and libpcap are loaded at run time.
 Requires: libssl.so.3()(64bit), (iproute or iproute2), util-linux
-Requires(post,postun): coreutils
+Requires(pre,post,preun,postun): coreutils, grep
 Recommends: libpcap.so.1()(64bit), nftables, (procps-ng or procps)
 Suggests: etcd >= 3.4, iptables, openssh-clients, systemd, wireguard-tools, xdg-utils
 
@@ -24,8 +24,13 @@ Suggests: etcd >= 3.4, iptables, openssh-clients, systemd, wireguard-tools, xdg-
 mkdir -p "%{buildroot}"
 cp -a "%{_sourcedir}/root/." "%{buildroot}"
 
+%pre
+# The scripts are shared with the Debian package, and take dpkg's arguments. rpm's is the number of versions that will be installed.
+[ "$1" = 1 ] || exit 0
+set -- install
+%include %{_sourcedir}/preinst
+
 %post
-# The scripts are shared with the Debian package, and take dpkg's arguments.
 set -- configure
 %include %{_sourcedir}/postinst
 

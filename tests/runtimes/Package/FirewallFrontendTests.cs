@@ -79,6 +79,21 @@ public sealed class FirewallFrontendTests : IDisposable
         Assert.False(Gets("app", $"{Address}:9000"));
     }
 
+    [Fact]
+    public void With_firewalld_the_configuration_loads_after_a_removal()
+    {
+        var install = $"dpkg --install {_machine.Bring(_packages.Older)}";
+        const string noCopies = "test -z \"$(find /etc/firewalld -name 'overlaynet*')\"";
+        Sh($"{install}; dpkg --remove overlaynet; {noCopies}; {install}; firewall-cmd --reload");
+        Sh("p='firewall-cmd --permanent'; $p --add-service=overlaynet --add-service=https; $p --new-policy=mine; " +
+            "$p --policy=mine --add-ingress-zone=overlaynet; $p --policy=mine --add-egress-zone=HOST");
+
+        Sh("dpkg --purge overlaynet");
+
+        Sh("firewall-offline-cmd --check-config; systemctl restart firewalld; firewall-cmd --query-service=https");
+        Sh($"{install}; {noCopies}; firewall-offline-cmd --check-config");
+    }
+
     private void Install()
     {
         var manager = _cluster.Nodes[0];

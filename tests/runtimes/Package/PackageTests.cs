@@ -14,6 +14,42 @@ public sealed class PackageTests
     [Trait("Category", "Soak")]
     public void A_host_lives_through_the_upgrade_to_a_version_built_anew() => LiveThrough(buildNewer: true);
 
+    [Fact]
+    public void An_upgrade_leaves_a_disabled_or_masked_unit_and_a_removal_names_saved_rulesets()
+    {
+        using var packages = new BuiltPackages(buildNewer: false);
+        using var machine = new SystemdMachine();
+        var install = $"dpkg --install {machine.Bring(packages.Older)}";
+
+        AssertRespectsHost(machine, install, upgrade: install, "dpkg --remove overlaynet");
+    }
+
+    /// <summary>What the scripts of both packages do with the administrator's units and files. The arguments are shell commands.</summary>
+    internal static void AssertRespectsHost(SystemdMachine machine, string install, string upgrade, string remove)
+    {
+        string Run(string script) => machine.Run(TimeSpan.FromMinutes(3), "sh", "-ec", $"exec 2>&1; {script}").Succeeded().Text;
+        string State(string unit = "overlaynetd") => Run($"echo $(systemctl is-enabled {unit}) $(systemctl is-active {unit})");
+        Run(install);
+        Assert.Equal(["enabled active", "enabled active"], [State(), State("overlaynet-keeper")]);
+        Run("overlaynet init; overlaynet network create app; overlaynet run --network app -- true");
+        Run("nft list ruleset >/etc/nftables.conf; echo 'table inet filter {}' >/etc/other.nft; mkdir -p /etc/iptables");
+        Run("""echo '-A FORWARD -i oe1a2b3c+ -m comment --comment "overlaynet-1a2b3c out" -j ACCEPT' >/etc/iptables/rules.v4""");
+
+        var before = MainPid(machine);
+        Run($"systemctl disable overlaynetd; {upgrade}");
+        Assert.Equal("disabled active", State());
+        Assert.NotEqual(before, MainPid(machine));
+        Run($"systemctl disable --now overlaynetd overlaynet-keeper; {upgrade}");
+        Assert.Equal(["disabled inactive", "disabled inactive"], [State(), State("overlaynet-keeper")]);
+        Assert.DoesNotContain("failed", Run($"systemctl mask overlaynetd; {upgrade}"), StringComparison.OrdinalIgnoreCase);
+        Assert.Equal("masked inactive", State());
+
+        var named = Run($"systemctl unmask overlaynetd; {remove}").Split("the saved ruleset ").Skip(1).Select(text => text.Split(' ')[0]);
+        Assert.Equal(["/etc/iptables/rules.v4", "/etc/nftables.conf"], named);
+        Run(install);
+        Assert.Equal("enabled active", State());
+    }
+
     private static void LiveThrough(bool buildNewer)
     {
         using var packages = new BuiltPackages(buildNewer);

@@ -8,6 +8,17 @@ public sealed class RpmTests
     private const string Settings = "/etc/overlaynet/overlaynetd.yaml";
 
     [Fact]
+    public void An_upgrade_leaves_a_disabled_or_masked_unit_and_a_removal_names_saved_rulesets()
+    {
+        using var packages = new PackageBuilder();
+        using var machine = new SystemdMachine(suite: "rpm");
+        var package = machine.Bring(packages.Rpm(PackageBuilder.HostArchitecture));
+
+        PackageTests.AssertRespectsHost(machine, $"rpm --nodeps --install {package}", $"rpm --nodeps --upgrade --replacepkgs {package}",
+            "rpm --erase overlaynet");
+    }
+
+    [Fact]
     public void Rpm_installs_upgrades_under_traffic_erases_and_reinstalls()
     {
         using var packages = new PackageBuilder();
