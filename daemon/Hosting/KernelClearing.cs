@@ -2,14 +2,15 @@ using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 
 namespace OverlayNet.Daemon.Hosting;
 
-/// <summary><c>overlaynetd clear</c>: takes everything of this node out of the kernel, for a package that is removed. Membership and state
-/// stay.</summary>
+/// <summary><c>overlaynetd clear</c>: takes everything of this node out of the kernel and out of Docker, for a package that is removed.
+/// Membership and state stay.</summary>
 internal static class KernelClearing
 {
     /// <summary>On a host that has left its cluster, a saved ruleset brings our rules back at every boot.</summary>
@@ -27,6 +28,19 @@ internal static class KernelClearing
     public static async Task RunAsync(DaemonOptions options, TimeProvider time, ILoggerFactory loggers)
     {
         using var locked = StateLock.Acquire(options.State);
+        await ClearKernelAsync(options, time, loggers);
+        if (options.DockerPluginSocket is not { } socket)
+            return;
+        // Docker calls the driver for every endpoint and network that it removes.
+        await using var driver = File.Exists(options.DockerSocket)
+            ? await PluginServer.StartAsync(socket, PluginScope.Local, Task.CompletedTask, () => throw NodeDaemon.NotMember(), loggers)
+            : null;
+        if (await DockerCleanup.RunAsync(options, time) is { } left)
+            await Console.Error.WriteLineAsync($"overlaynet: {left.Message}\nremedy: {left.Remedy}");
+    }
+
+    private static async Task ClearKernelAsync(DaemonOptions options, TimeProvider time, ILoggerFactory loggers)
+    {
         if (NodeIdentity.Load(options.State) is not { } identity)
             return;
         using (identity)

@@ -40,6 +40,10 @@ internal sealed class ContainerConnections(DockerApi docker)
         docker.PostAsync($"networks/{networkId}/connect", new ConnectRequest(containerId, settings with { NetworkID = networkId }),
             ConnectionJson.Default.ConnectRequest, cancellation);
 
+    public Task DisconnectAsync(string containerId, string networkId, CancellationToken cancellation) =>
+        docker.PostAsync($"networks/{networkId}/disconnect", new DisconnectRequest(containerId, Force: true),
+            ConnectionJson.Default.DisconnectRequest, cancellation);
+
     /// <summary>True also while the host is joining a swarm or its swarm is locked.</summary>
     public async Task<bool> IsInSwarmAsync(CancellationToken cancellation) =>
         (await docker.GetAsync("info", ConnectionJson.Default.SystemInfo, cancellation)).Swarm?.LocalNodeState is not (null or "inactive");
@@ -86,6 +90,8 @@ internal sealed record RoutedContainer(RoutedNetworks? NetworkSettings);
 
 internal sealed record ConnectRequest(string Container, EndpointSettings EndpointConfig);
 
+internal sealed record DisconnectRequest(string Container, bool Force);
+
 internal sealed record SwarmInfo(string? LocalNodeState);
 
 internal sealed record SystemInfo(SwarmInfo? Swarm);
@@ -95,5 +101,6 @@ internal sealed record SystemInfo(SwarmInfo? Swarm);
 [JsonSerializable(typeof(InspectedContainer))]
 [JsonSerializable(typeof(RoutedContainer))]
 [JsonSerializable(typeof(ConnectRequest))]
+[JsonSerializable(typeof(DisconnectRequest))]
 [JsonSerializable(typeof(SystemInfo))]
 internal sealed partial class ConnectionJson : JsonSerializerContext;

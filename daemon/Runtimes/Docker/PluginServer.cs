@@ -93,6 +93,11 @@ internal sealed partial class PluginServer : IAsyncDisposable
             Log.Answered(_logger, method);
             await WriteAsync(context, StatusCodes.Status200OK, answer);
         }
+        catch (RegistryException e) when (e.Error.Code == "not-a-member" && IsTeardown(method))
+        {
+            // What Docker wants removed went with the membership: see DockerCleanup.
+            await WriteAsync(context, StatusCodes.Status200OK, Json(new EmptyResponse(), PluginJson.Default.EmptyResponse));
+        }
         catch (RegistryException e)
         {
             Log.Refused(_logger, method, e.Message);
@@ -171,6 +176,9 @@ internal sealed partial class PluginServer : IAsyncDisposable
         }
         return Json(new EmptyResponse(), json.EmptyResponse);
     }
+
+    private static bool IsTeardown(string method) =>
+        method is "NetworkDriver.Leave" or "NetworkDriver.DeleteEndpoint" or "NetworkDriver.DeleteNetwork" or "IpamDriver.ReleaseAddress";
 
     private static T Read<T>(byte[] body, JsonTypeInfo<T> type) =>
         JsonSerializer.Deserialize(body, type) ?? throw new JsonException("the body is null");
