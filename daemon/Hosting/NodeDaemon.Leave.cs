@@ -31,6 +31,7 @@ internal sealed partial class NodeDaemon
             await member.Agent.RemoveAsync();
             await member.DisposeAsync();
             _member = null;
+            left = await Runtimes.Docker.DockerCleanup.RunAsync(options, time, left);
             _events?.Dispose();
             _events = null;
             NodeIdentity.Delete(options.State);
