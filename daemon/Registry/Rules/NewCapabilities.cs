@@ -2,11 +2,14 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>Something that the release before this one cannot do, and would not do right if it took over while it is in use.</summary>
+/// <summary>Something that an earlier release cannot do, and would not do right if it took over while it is in use.</summary>
 /// <param name="Name">As the documentation calls it.</param>
 /// <param name="Remedy">How its use is ended, as a command where there is one.</param>
 internal sealed record NewCapability(string Name, string Remedy)
 {
+    /// <summary>The first of <see cref="EarlierReleases"/> that has it; null: it is new in this release.</summary>
+    public string? Since { get; init; }
+
     /// <summary>What of the registry uses it, by kind and name: <c>service web</c>.</summary>
     public Func<Snapshot, IEnumerable<string>> UsedBy { get; init; } = _ => [];
 
@@ -15,7 +18,7 @@ internal sealed record NewCapability(string Name, string Remedy)
 }
 
 /// <summary>
-/// The one list of what is new since the last release. Whoever adds a capability that is stored adds an entry to <see cref="All"/>; a
+/// The one list of what is new since the first release. Whoever adds a capability that is stored adds an entry to <see cref="All"/>; a
 /// field that an older daemon may ignore without doing anything wrong goes to <see cref="Harmless"/> instead. (An older daemon refuses
 /// a setting that it does not know by itself, at its start and by name.)
 /// </summary>
@@ -55,56 +58,66 @@ internal static class NewCapabilities
         .. NewVipSetting.All.Select(setting => setting.Capability),
         .. NewServiceSettings.Select(setting => new NewCapability(setting.Name, $"overlaynet service update {setting.Remedy} SERVICE")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Services.Values.Where(setting.Uses).Select(service => $"service {service.Name}")
                 .Order(StringComparer.Ordinal),
             Stores = setting.Stores,
         }),
         new("Port ranges and several services on a floating VIP", "overlaynet vip update --service SERVICE --port PORT NAME")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Vips.Values.Where(HasNewPorts).Select(vip => $"vip {vip.Name}").Order(StringComparer.Ordinal),
             Stores = ["FloatingVipPort.further", "FloatingVipPort.serviceId"],
         },
         new("Advertised addresses (1:1 NAT)", "run 'overlaynet leave' on the node, and remove its setting node.advertiseAddress")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Nodes.Values.Where(node => node.LocalAddress is not null).Select(node => $"node {node.Name}")
                 .Order(StringComparer.Ordinal),
             Stores = ["Node.localAddress"],
         },
         new("Kernels without IPv6", "boot the node without ipv6.disable=1")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.DataNodes.Where(node => node.LacksIPv6()).Select(node => $"node {node.Name}")
                 .Order(StringComparer.Ordinal),
         },
         new("Several services for one container", "detach the container, and attach it with one --service")
         {
+            Since = EarlierReleases.V02,
             UsedBy = snapshot => snapshot.Endpoints.Values.Where(endpoint => endpoint.FurtherServices.Count > 0)
                 .Select(endpoint => $"endpoint {endpoint.Name}").Order(StringComparer.Ordinal),
             Stores = ["Endpoint.furtherServices"],
         },
         new("Ports that a podman or CNI container publishes (-p)", "stop the container")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Endpoints.Values.Where(endpoint => HostPorts.Of(endpoint).Any())
                 .Select(endpoint => $"endpoint {endpoint.Name}").Order(StringComparer.Ordinal),
         },
         new("External backends (--backend)", "overlaynet service update --backend '' SERVICE")
         {
+            Since = EarlierReleases.V02,
             UsedBy = snapshot => snapshot.Services.Values.Where(service => service.Backends.Count > 0)
                 .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
             Stores = ["Service.backends", "Endpoint.kind=external"],
         },
         new("IDs, tags, metadata and checks of external backends", "overlaynet service update --backend HOST:PORT SERVICE")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Services.Values.Where(service => service.Backends.Any(backend => backend.HasOptions()))
                 .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
             Stores = ["ExternalBackend.labels", "ExternalBackend.checks"],
         },
         new("Instances that were registered through the Consul API", "deregister them, and register containers again afterwards")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Registrations.Values.Where(one => one.ServiceId != Registration.NodeChecks)
                 .Select(one => $"instance {one.ServiceId}").Order(StringComparer.Ordinal),
         },
         new("Services that forward unlisted ports (--all-ports)", "overlaynet service update --all-ports=false SERVICE")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Services.Values.Where(service => service.AllPorts)
                 .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
             Stores = ["Service.allPorts"],
@@ -112,18 +125,21 @@ internal static class NewCapabilities
         new("Services that give all addresses to every DNS client (--all-addresses)",
             "overlaynet service update --all-addresses=false SERVICE")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Services.Values.Where(service => service.AllAddresses)
                 .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
             Stores = ["Service.allAddresses"],
         },
         new("Witnesses (join --witness)", "run 'overlaynet leave' on the witness")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Nodes.Values.Where(node => node.Witness).Select(node => $"node {node.Name}")
                 .Order(StringComparer.Ordinal),
             Stores = ["Node.witness"],
         },
         new("Nodes that have not returned since a restore", "follow 'overlaynet status' on a manager to readmit or remove them")
         {
+            Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Nodes.Values
                 .Where(node => node.Unadmitted || snapshot.EndpointsOf(node).Any(endpoint => endpoint.Unconfirmed))
                 .Select(node => $"node {node.Name}").Order(StringComparer.Ordinal),
@@ -131,12 +147,14 @@ internal static class NewCapabilities
         },
         new("Encrypted networks", "overlaynet network update --encrypted=false NETWORK")
         {
+            Since = EarlierReleases.V02,
             UsedBy = snapshot => snapshot.Networks.Values.Where(network => network.Encrypted)
                 .Select(network => $"network {network.Name}").Order(StringComparer.Ordinal),
             Stores = ["Network.encrypted"],
         },
         new("Peer clusters in other data centres", "overlaynet peer rm NAME")
         {
+            Since = EarlierReleases.V02,
             UsedBy = snapshot => snapshot.Peers.Values.Select(peer => $"peer {peer.Name}").Order(StringComparer.Ordinal),
             Stores = ["Service.peering"],
         },
@@ -156,10 +174,18 @@ internal static class NewCapabilities
         Obstacles = [.. capabilities.Select(capability => new DowngradeObstacle
         {
             Capability = capability.Name,
+            Since = capability.Since,
             UsedBy = [.. capability.UsedBy(snapshot)],
             Remedy = capability.Remedy,
         }).Where(obstacle => obstacle.UsedBy.Count > 0)],
+        EarlierNodes = snapshot.Nodes.Values.Where(node => node.Version == "0.1.0").OrderBy(node => node.Name, StringComparer.Ordinal)
+            .ToDictionary(node => node.Name, EarlierReleaseOf),
     };
+
+    /// <summary>Three releases report the version 0.1.0, so only their features tell them apart.</summary>
+    private static string EarlierReleaseOf(Node node) => node.Features.Contains(VipMigrationFeature) ? EarlierReleases.V03
+        : node.Features.Contains(VipSettingsFeature) ? EarlierReleases.V02
+        : EarlierReleases.V01;
 
     /// <summary>Refuses what a daemon of the cluster does not know: it would hold the VIP without it.</summary>
     /// <exception cref="RegistryException">Names the field, the node and the remedy.</exception>

@@ -11,6 +11,12 @@ internal sealed record NewVipSetting(string Name, string Option, string Field, F
 {
     public NewCapability Capability => new($"{Name} ({Option})", $"remove the floating VIP, and create it without {Option.Split(' ')[0]}")
     {
+        Since = Feature switch
+        {
+            NewCapabilities.VipSettingsFeature => EarlierReleases.V02,
+            NewCapabilities.VipMigrationFeature => EarlierReleases.V03,
+            _ => null,
+        },
         UsedBy = snapshot => snapshot.Vips.Values.Where(Uses).Select(vip => $"vip {vip.Name}").Order(StringComparer.Ordinal),
         Stores = [.. Stores ?? [$"{nameof(FloatingVip)}.{Field}"]],
     };

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
@@ -35,11 +36,12 @@ internal static class ClusterCommands
     {
         var check = new Option<bool>("--check")
         {
-            Description = "List the features in use that the previous release does not support. This option is required.",
+            Description = "List the features in use that an earlier release does not support. This option is required.",
         };
+        var to = Inputs.Word("--to", "Release to check for. Default: every earlier release.", [.. EarlierReleases.All]);
         var command = new CliCommand("downgrade",
-            "Check whether the cluster can be downgraded to the previous release. Exits with code 1 if a feature in use prevents the " +
-                "downgrade.", "cluster downgrade --check") { check };
+            "Check whether the cluster can be downgraded to an earlier release. Exits with code 1 if a feature in use prevents the " +
+                "downgrade.", "cluster downgrade --check", $"cluster downgrade --check --to {EarlierReleases.All[^1]}") { check, to };
         command.Validators.Add(result =>
         {
             if (!result.GetValue(check))
@@ -51,23 +53,36 @@ internal static class ClusterCommands
             using var api = shell.Connect(parsed);
             var body = await api.GetAsync("/v1/downgrade", cancellation);
             var report = ApiClient.Parse(body, DowngradeJson.Default.DowngradeReport);
+            var release = parsed.GetValue(to);
+            if (release is not null)
+            {
+                report = report.To(release);
+                body = JsonSerializer.SerializeToUtf8Bytes(report, DowngradeJson.Default.DowngradeReport);
+            }
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(parsed.InvocationConfiguration.Output, body);
             else
-                Print(parsed.InvocationConfiguration.Output, report);
+                Print(parsed.InvocationConfiguration.Output, report, release);
             return report.Obstacles.Count == 0 ? ExitCodes.Ok : ExitCodes.Failed;
         });
         return command;
     }
 
-    private static void Print(TextWriter output, DowngradeReport report)
+    private static void Print(TextWriter output, DowngradeReport report, string? release)
     {
         if (report.Obstacles.Count == 0)
-            output.WriteLine($"No feature blocks a downgrade: you can install the release before {report.Version}, one node at a time");
+        {
+            var target = release is null ? $"the release before {report.Version}" : $"release {release}";
+            output.WriteLine($"No feature blocks a downgrade: you can install {target}, one node at a time");
+        }
         foreach (var obstacle in report.Obstacles)
         {
             output.WriteLine($"{obstacle.Capability}: this feature blocks the downgrade; used by {string.Join(", ", obstacle.UsedBy)}");
             output.WriteLine($"  remedy: {obstacle.Remedy}");
         }
+        if (report.Obstacles.Count > 0 && EarlierReleases.All.FirstOrDefault(one => report.To(one).Obstacles.Count == 0) is { } oldest)
+            output.WriteLine($"Release {oldest} supports all of these: 'overlaynet cluster downgrade --check --to {oldest}' succeeds.");
+        foreach (var (node, runs) in report.EarlierNodes)
+            output.WriteLine($"Node {node} runs release {runs}.");
     }
 }
