@@ -73,7 +73,8 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         var containers = cluster.Nodes.Select(node => cluster.Attach($"web{node.Index}", node, "app")).ToList();
         string Web(int i) => $"{{'Name':'web','ID':'w{i}','Address':'{containers[i].Address}','Port':80,'Check':{{'TTL':'10m'}}}}";
         Restart(manager, earlier);
-        Wait.Until("node checks are refused", () => second.TryPut("maintenance?enable=false") == 500);
+        var expected = IsBefore10d5ecc1(commit) ? 500 : 200;
+        Wait.Until($"node checks get {expected}", () => second.TryPut("maintenance?enable=false") == expected);
 
         first.Register(Web(0));
         second.Until("web", "w0:80");
@@ -102,7 +103,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
     [Theory]
     [MemberData(nameof(Commits))]
     [Trait("Category", "Soak")]
-    public void The_health_summary_covers_an_earlier_worker_and_is_stale_under_an_earlier_manager(string commit)
+    public void The_health_summary_covers_an_earlier_worker_and_is_stale_under_a_manager_without_it(string commit)
     {
         var earlier = Programs(commit);
         using var cluster = Cluster.Start(2);
@@ -118,7 +119,11 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         Restart(worker, null);
         Assert.Equal(since, cluster.Nodes.UntilHealth("service web", "down"));
         Restart(manager, earlier);
-        Wait.Until("the summary is stale", () => $"{worker.Summary()["staleReason"]}".Contains("earlier release", StringComparison.Ordinal));
+        if (IsBefore10d5ecc1(commit))
+            Wait.Until("the summary is stale",
+                () => $"{worker.Summary()["staleReason"]}".Contains("earlier release", StringComparison.Ordinal));
+        else
+            Assert.Equal(since, cluster.Nodes.UntilHealth("service web", "down"));
         Restart(manager, null);
         Assert.Equal(since, cluster.Nodes.UntilHealth("service web", "down"));
 
@@ -276,13 +281,16 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         }
     }
 
+    private static bool IsBefore10d5ecc1(string revision) =>
+        Commands.Run("git", "-C", Tree.Root, "merge-base", "--is-ancestor", Releases.Of10d5ecc1, revision).Code != 0;
+
     /// <summary>Built once for each commit.</summary>
     private static string Programs(string revision)
     {
         var commit = Commands.Run("git", "-C", Tree.Root, "rev-parse", revision).Succeeded().Text;
         var tree = Directory.CreateDirectory($"/var/cache/overlaynet-test/release-{commit}").FullName;
-        // The virtual machines and the data path benchmark use this package too.
-        if (commit.StartsWith(Releases.OfA08996e, StringComparison.Ordinal))
+        // Releases since a08996e build a package, which the virtual machines and the data path benchmark use too.
+        if (Releases.All.Skip(1).Any(release => commit.StartsWith(release, StringComparison.Ordinal)))
         {
             var package = Commands.Run(TimeSpan.FromMinutes(14), Path.Combine(Tree.Root, "tools/lib/released-package"), commit);
             Commands.Run("dpkg-deb", "--extract", package.Succeeded().Text, tree).Succeeded();

@@ -80,11 +80,33 @@ public sealed class ReleasedStateTests : IDisposable
             seen: () => PeerServices().ToString());
     }
 
+    [Fact]
+    public void A_worker_of_10d5ecc1_continues_its_managers_timeline_and_reports_what_it_did_offline()
+    {
+        using var data = new ReleasedData(Releases.Of10d5ecc1);
+        using var cluster = Cluster.Lay(Worker);
+        var manager = Start(cluster, Manager, data, "manager");
+        static long Incarnation(string state) => (long)JsonNode.Parse(File.ReadAllText($"{state}/snapshot.json"))!["incarnation"]!;
+        Wait.Until("the registry has the container", () => manager.TryCli("endpoint", "inspect", "job2").Code == 0);
+
+        var worker = Start(cluster, Worker, data, "offline");
+
+        Wait.Until("the journal is committed", () => manager.TryCli("endpoint", "ls") is { Code: 0 } listed
+            && !listed.Output.Contains("job2", StringComparison.Ordinal) && Directory.GetFiles($"{worker.State}/changes").Length == 0,
+            seen: () => worker.Log);
+        manager.Stop();
+        // A manager that took the worker's history for another one would have begun a new incarnation.
+        Assert.Equal(Incarnation(data.File("manager")), Incarnation(manager.State));
+        Assert.Empty(Directory.GetFiles(worker.State, "*.damaged-*", SearchOption.AllDirectories));
+    }
+
     [Theory]
     [InlineData(Releases.Of6af670d, "sqlite")]
     [InlineData(Releases.Of6af670d, "etcd")]
     [InlineData(Releases.OfA08996e, "sqlite")]
     [InlineData(Releases.OfA08996e, "etcd")]
+    [InlineData(Releases.Of10d5ecc1, "sqlite")]
+    [InlineData(Releases.Of10d5ecc1, "etcd")]
     public void A_backup_restores_every_object_on_a_new_machine(string release, string engine)
     {
         using var data = new ReleasedData(release);

@@ -138,3 +138,5 @@ public abstract class DamagedStateTests(string release) : IDisposable
 public sealed class Damaged6af670dStateTests() : DamagedStateTests(Releases.Of6af670d);
 
 public sealed class DamagedA08996eStateTests() : DamagedStateTests(Releases.OfA08996e);
+
+public sealed class Damaged10d5ecc1StateTests() : DamagedStateTests(Releases.Of10d5ecc1);

@@ -1,16 +1,16 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Sync;
 using OverlayNet.UnitTests.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Promises;
 
-/// <summary>The release before this one can take over while nothing that only this one has is in use, and what is in use is
-/// listed.</summary>
+/// <summary>An earlier release can take over while nothing that it lacks is in use, and what is in use is listed.</summary>
 public sealed class DowngradeTests
 {
     private const string WhatToDo =
         """
-        The release before this one does not know these. Add the capability to NewCapabilities.All (daemon/Registry/NewCapabilities.cs): its name, how its use is
+        That release does not know these. Add the capability to NewCapabilities.All (daemon/Registry/Rules/NewCapabilities.cs): its name, how its use is
         found in the registry's objects, and how its use is ended. A field that an older daemon may ignore without doing anything wrong goes to Harmless there.
         """;
 
@@ -47,10 +47,39 @@ public sealed class DowngradeTests
             .SelectMany(subject => released.Words(subject) is not { } known
                     ? [subject]
                     : today.Words(subject)!.Where(word => word[0] == '=' && !known.Contains(word)).Select(word => subject + word));
+        var lacking = NewCapabilities.All.Where(capability => EarlierReleases.Lacks(NumberOf(release), capability.Since)).ToList();
 
-        var missing = fresh.Except(NewCapabilities.All.SelectMany(capability => capability.Stores)).Except(NewCapabilities.Harmless)
-            .ToList();
+        var missing = fresh.Except(lacking.SelectMany(capability => capability.Stores)).Except(NewCapabilities.Harmless).ToList();
 
         Assert.True(missing.Count == 0, $"{string.Join('\n', missing)}\n\n{WhatToDo}");
+        // Nor does anything that the release had block a downgrade to it.
+        Assert.All(lacking.SelectMany(capability => capability.Stores).Select(stored => stored.Split('=')), stored =>
+            Assert.False(released.Words(stored[0]) is { } words && (stored.Length == 1 || words.Contains($"={stored[1]}")), stored[0]));
     }
+
+    [Theory]
+    [MemberData(nameof(Releases.Each), MemberType = typeof(Releases))]
+    public void What_a_release_stored_blocks_only_a_downgrade_to_older_ones_and_its_nodes_are_recognised(string release)
+    {
+        using var data = new ReleasedData(release);
+        var number = NumberOf(release);
+
+        var report = NewCapabilities.Obstacles(NewCapabilities.All, new SnapshotFile(data.File("worker")).Load()!);
+
+        Assert.Equal(EarlierReleases.All.TakeWhile(one => one != number),
+            EarlierReleases.All.Where(one => report.To(one).Obstacles.Count > 0));
+        Assert.Equal([number], report.EarlierNodes.Values.Distinct());
+    }
+
+    [Fact]
+    public void The_manual_has_the_commit_of_every_release_and_the_number_of_this_one()
+    {
+        var page = File.ReadAllText(Path.Combine(FilePromises.Root, "docs/upgrade.md"));
+
+        Assert.All(Releases.All, release => Assert.Contains($"| {NumberOf(release)} | {release} |", page, StringComparison.Ordinal));
+        Assert.Contains($"| {Version.Parse(Protocol.Release).ToString(2)} | This release | {Protocol.Release} |", page,
+            StringComparison.Ordinal);
+    }
+
+    private static string NumberOf(string commit) => Releases.All.Zip(EarlierReleases.All).Single(pair => pair.First == commit).Second;
 }

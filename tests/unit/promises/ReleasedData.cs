@@ -20,7 +20,7 @@ internal sealed class ReleasedData : IDisposable
     // What follows from a running daemon and from checks, not from what is stored.
     private static readonly Dictionary<string, string[]> Running = new()
     {
-        ["node"] = ["state", "features", "hostRoutes", "version", "protocolVersion", "underlayMtu"],
+        ["node"] = ["state", "features", "hostRoutes", "version", "protocolVersion", "underlayMtu", "vipReports", "vrrpSources"],
         ["endpoint"] = ["stateSinceUnixMs", "rampEighths"],
         ["ca"] = ["waitsFor", "phase"],
     };

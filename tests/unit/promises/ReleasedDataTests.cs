@@ -136,6 +136,6 @@ public abstract class ReleasedDataTests(string release) : IDisposable
         return [.. Data.Differences("manager", await StoredObjects.Of(store, Data))];
     }
 
-    private SqliteStore Open(string name) =>
+    private protected SqliteStore Open(string name) =>
         SqliteStore.Open(new SqliteStoreOptions { Path = Data.File(name), Time = new ManualTime(Data.StoredAt) });
 }

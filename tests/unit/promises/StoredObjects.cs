@@ -33,6 +33,9 @@ internal static class StoredObjects
         var whole = JsonSerializer.SerializeToNode(snapshot.ToContract(), OverlayNetJson.Default.RegistrySnapshot)!;
         var found = new JsonObject(ReleasedData.KindsWithId.Select(
             kind => KeyValuePair.Create(kind, (JsonNode?)ReleasedData.By("id", whole[$"{kind}s"]!))));
+        found["reservation"] = ReleasedData.By("id", whole["reservations"] ?? new JsonArray());
+        found["health"] = ReleasedData.By("id", whole["health"] ?? new JsonArray());
+        found["registration"] = ReleasedData.By("id", whole["registrations"] ?? new JsonArray());
         found["peer"] = ReleasedData.By("name", JsonSerializer.SerializeToNode(snapshot.Peers.Values.Select(
             peer => new { name = peer.Name, allow = peer.Allow, offers = peer.Site.Exports.Select(export => export.Name) }))!);
         found["consul"] = data.ConsulInstances(service => JsonSerializer.SerializeToNode(new ConsulCatalog(snapshot).Flat(service, []))!);
