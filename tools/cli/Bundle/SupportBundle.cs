@@ -11,18 +11,21 @@ namespace OverlayNet.Tools.Bundle;
 /// </summary>
 internal sealed class SupportBundle : IDisposable
 {
+    public const string LogFile = "log.txt";
     private static readonly TimeSpan CommandTimeout = TimeSpan.FromSeconds(20);
     private readonly FileStream _file;
     private readonly GZipStream _compressed;
     private readonly TarWriter _tar;
     private readonly DateTimeOffset _now;
     private readonly string _root;
+    private readonly RedactedMessages _messages;
 
     /// <param name="root">Name of the directory inside.</param>
+    /// <param name="credentials">See <see cref="RedactedMessages"/>.</param>
     /// <exception cref="IOException">It is there already, or cannot be written.</exception>
-    public SupportBundle(string path, string root, DateTimeOffset now)
+    public SupportBundle(string path, string root, DateTimeOffset now, IEnumerable<string> credentials)
     {
-        (_root, _now) = (root, now);
+        (_root, _now, _messages) = (root, now, new RedactedMessages(credentials));
         _file = new FileStream(path, new FileStreamOptions
         {
             Mode = FileMode.CreateNew,
@@ -37,6 +40,11 @@ internal sealed class SupportBundle : IDisposable
 
     public void Add(string name, string text)
     {
+        // Messages are in the log and in the JSON files at the top. The directories have the kernel's tables.
+        if (name == LogFile)
+            text = _messages.OfJournal(text);
+        else if (name.EndsWith("json", StringComparison.Ordinal) && !name.Contains('/', StringComparison.Ordinal))
+            text = _messages.OfJson(text);
         using var data = new MemoryStream(Encoding.UTF8.GetBytes(Redaction.Of(text)));
         _tar.WriteEntry(new PaxTarEntry(TarEntryType.RegularFile, $"{_root}/{name}")
         {

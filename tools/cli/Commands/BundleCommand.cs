@@ -29,8 +29,8 @@ internal static class BundleCommand
         var state = StatusCommand.StateOption();
         var command = new CliCommand(
             "bundle",
-            "Write a support archive with this node's status, diagnostics, logs and kernel network state. Keys and tokens are redacted. " +
-                "Works without the daemon.",
+            "Write a support archive with this node's status, diagnostics, logs and kernel network state. Keys, tokens and the " +
+                "credentials of health checks and programs are redacted. Works without the daemon.",
             "bundle node1.tar.gz", "bundle --state /var/lib/overlaynet /tmp/node1.tar.gz")
         { file, state };
         command.SetAction(async (parsed, cancellation) =>
@@ -42,7 +42,7 @@ internal static class BundleCommand
             var entries = await WriteAsync(shell, parsed, path, parsed.GetValue(state)!, cancellation);
             parsed.InvocationConfiguration.Output.WriteLine(
                 $"{path}: {Text.Number(entries)} files archived; " +
-                    "private keys and tokens are redacted, but host names and IP addresses are not");
+                    "private keys, tokens and credentials are redacted, but host names and IP addresses are not");
             return ExitCodes.Ok;
         });
         return command;
@@ -52,14 +52,15 @@ internal static class BundleCommand
     {
         using var node = await NodeView.OpenAsync(shell, parsed, state, cancellation);
         var now = TimeProvider.System.GetUtcNow();
-        using var bundle = new SupportBundle(path, $"overlaynet-{node?.Name ?? Environment.MachineName}", now);
+        var snapshot = node is null ? null : new RedactedSnapshot(node.Snapshot);
+        using var bundle = new SupportBundle(path, $"overlaynet-{node?.Name ?? Environment.MachineName}", now, snapshot?.Credentials ?? []);
         bundle.Add("written.txt", $"{now:O} on {Environment.MachineName}\n{Environment.OSVersion}\n");
         var report = await DoctorCommand.ExamineAsync(shell, parsed, node?.State ?? state, fix: false, [], null, null, cancellation);
         bundle.Add("doctor.json", JsonSerializer.Serialize(report, OverlayNetJson.Default.DoctorReport));
         var status = node?.Status ?? KernelAndDisk.Look(node?.State ?? state).ToStatus(node?.Why ?? "the daemon does not answer");
         bundle.Add("status.json", JsonSerializer.Serialize(status, OverlayNetJson.Default.StatusReport));
-        if (node is not null)
-            bundle.Add("snapshot.json", JsonSerializer.Serialize(node.Snapshot, OverlayNetJson.Default.RegistrySnapshot));
+        if (snapshot is not null)
+            bundle.Add("snapshot.json", snapshot.Json);
         if (node?.Condition == DaemonCondition.Running)
             await AnswersAsync(shell, parsed, bundle, cancellation);
         else
@@ -72,8 +73,8 @@ internal static class BundleCommand
         bundle.AddFile("host/resolv.conf", "/etc/resolv.conf");
         bundle.AddFile("host/modules.txt", "/proc/modules");
         bundle.AddOutput("host/memory.txt", null, Tool.Free, "-m");
-        bundle.AddOutput("log.txt", null, Tool.Journalctl, "-u", "overlaynetd", "-u", "overlaynet-keeper", "-n", "5000", "--no-pager",
-            "-o", "short-iso-precise");
+        bundle.AddOutput(SupportBundle.LogFile, null, Tool.Journalctl, "-u", "overlaynetd", "-u", "overlaynet-keeper", "-n", "5000",
+            "--no-pager", "-o", "short-iso-precise");
         return bundle.Entries;
     }
 

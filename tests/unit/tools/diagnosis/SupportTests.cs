@@ -13,6 +13,8 @@ public sealed class SupportTests
     [InlineData("joined by ONTKN-1-abcdef234-xyz777 now", "joined by REDACTED now")]
     [InlineData("{\"dbPassword\":\"hun\\\"ter\",\"name\":\"web\"}", "{\"dbPassword\":\"REDACTED\",\"name\":\"web\"}")]
     [InlineData("  api.token: abc\nname: web", "  api.token: REDACTED\nname: web")]
+    [InlineData("otlp.endpoint: https://me:p@ss@otel:4318/v1?key=1 # x", "otlp.endpoint: https://REDACTED@otel:4318/v1?REDACTED # x")]
+    [InlineData("[\"GET \\\"http://web/?a=1\\u0026b=2\\\"\",\"why?no\"]", "[\"GET \\\"http://web/?REDACTED\\\"\",\"why?no\"]")]
     [InlineData("{\"gatewayMac\":\"02:00\",\"key\":\"public\"}", "{\"gatewayMac\":\"02:00\",\"key\":\"public\"}")]
     public void Secrets_are_taken_out_and_nothing_else(string text, string expected) => Assert.Equal(expected, Redaction.Of(text));
 
