@@ -180,6 +180,9 @@ public readonly record struct VipPort(byte Protocol, ushort Port, ushort Target,
 
     /// <summary>It is published only on the host's addresses in this prefix; null: on all.</summary>
     public IPNetwork? On { get; init; }
+
+    /// <summary><see cref="On"/> is one address of a floating VIP, so the port is published only while this node holds it.</summary>
+    public bool IsOnFloatingVip { get; init; }
 }
 
 /// <summary>An endpoint behind a service.</summary>

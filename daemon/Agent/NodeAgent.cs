@@ -20,6 +20,7 @@ using OverlayNet.Kernel.Loops;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Overlay;
 using OverlayNet.Vip.Balancers;
+using OverlayNet.Vip.Ingress;
 
 namespace OverlayNet.Daemon.Agent;
 
@@ -33,6 +34,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private readonly OverlayMonitor _monitor;
     private readonly KeeperClient _keeper;
     private readonly BalancerSet _balancers;
+    private readonly HeldAddresses _heldAddresses;
     private readonly Overlay.Overlay _overlay;
     private readonly List<Task> _running = [];
     private readonly TimeProvider _time;
@@ -91,7 +93,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         },
             loggers.CreateLogger<DnsServer>(), time, _kernelAnswers);
         _keeper = KeeperClient.Start(Path.Combine(options.State, "keeper.sock"));
-        _balancers = BalancerFactory.Make(membership, options, time, loggers);
+        _heldAddresses = new HeldAddresses(ObjectNames.ShortId(membership.NodeId));
+        _balancers = BalancerFactory.Make(membership, options, _heldAddresses, time, loggers);
         void Tell(string kind, string action, string name, string message, long revision) =>
             events.Append(kind, action, name, message, revision);
         PeerProber = new PeerProber(membership.NodeId, Follower, new(options.State), () => Reconciler!.Wake(), Tell, time);
@@ -166,8 +169,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Reconciler.Applied += _ => failovers.Update(Follower.Current, PeerProber.Ways);
         Registry = registry;
         _promises = identity is null ? null : new PromisePeers(identity, Follower, loggers);
-        FloatingVips = new FloatingVipRunner(membership.NodeId, options.State, Sysctls, registry, Follower, Tell, time, loggers,
-            _promises, options.WatchdogDevice)
+        FloatingVips = new FloatingVipRunner(membership.NodeId, options.State, Sysctls, _heldAddresses, registry, Follower, Tell, time,
+            loggers, _promises, options.WatchdogDevice)
         {
             IsNodeRemoved = () => Heartbeat.IsNodeRemoved ? true : Heartbeat is { Trouble: null, Acknowledged: not 0 } ? false : null,
         };
@@ -261,7 +264,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         if (_promises is not null)
             await _promises.DisposeAsync();
         End(("names", Dns.Dispose), ("in-kernel DNS answers", () => _kernelAnswers?.Dispose()), ("balancers", _balancers.Dispose),
-            ("overlay", _overlay.Dispose), ("DNS redirects", _dnsRedirects.Dispose), ("keeper", _keeper.Dispose));
+            ("overlay", _overlay.Dispose), ("DNS redirects", _dnsRedirects.Dispose), ("keeper", _keeper.Dispose),
+            ("held addresses", _heldAddresses.Dispose));
         _stop.Dispose();
     }
 

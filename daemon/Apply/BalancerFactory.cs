@@ -12,11 +12,12 @@ namespace OverlayNet.Daemon.Apply;
 /// <summary>The balancers of a node, each of which says itself whether this kernel can carry it.</summary>
 internal static class BalancerFactory
 {
-    public static BalancerSet Make(Membership membership, DaemonOptions options, TimeProvider time, ILoggerFactory loggers) =>
-        Make(new NftBalancer(), membership, options, time, loggers);
+    public static BalancerSet Make(
+        Membership membership, DaemonOptions options, HeldAddresses held, TimeProvider time, ILoggerFactory loggers) =>
+        Make(new NftBalancer(), membership, options, held, time, loggers);
 
-    private static BalancerSet Make(
-        NftBalancer nft, Membership membership, DaemonOptions options, TimeProvider time, ILoggerFactory loggers) => new(
+    private static BalancerSet Make(NftBalancer nft, Membership membership, DaemonOptions options, HeldAddresses held, TimeProvider time,
+        ILoggerFactory loggers) => new(
         [
             new EbpfBalancer(ObjectNames.ShortId(membership.NodeId), time),
             new IpvsBalancer(time),
@@ -31,6 +32,6 @@ internal static class BalancerFactory
                 TransitPrefix = ObjectNames.TransitPrefix + ObjectNames.ShortId(membership.NodeId),
                 TransitRanges = Overlay.Overlay.TransitRanges,
                 MasqueradeTable = Overlay.Overlay.HostTableOf(ObjectNames.ShortId(membership.NodeId)),
-            }, time),
+            }, held, time),
         new FlowReconciler(BalancerNames.Nft, time, nft.MayHaveHadTable));
 }

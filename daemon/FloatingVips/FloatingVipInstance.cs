@@ -71,7 +71,8 @@ internal sealed class FloatingVipInstance : IDisposable
         _resumes = resumes;
         _interfaces = [.. plan.Gate.Interfaces.Select(name => host.Require(name).Index)];
         _macvlans = [.. plan.Gate.Macvlans.Select(name => host.Link(name)?.Index)];
-        ImmutableArray<VrrpMember> members = [.. plan.Members.Select(member => member with { InitialPriority = _priority.Priority })];
+        ImmutableArray<VrrpMember> members =
+            [.. plan.Members.Select(member => member with { InitialPriority = _priority.Priority, Held = services.Held })];
         var store = services.Leases.For(plan.Set, Sources, Addresses);
         _claim = new LeaseClaim(cancel => FirstLease.AcquireAsync(FenceOf(Plan), _priority.Priority, store, cancel));
         if (!plan.Fenced)

@@ -11,6 +11,7 @@ using OverlayNet.Kernel.Netlink;
 using OverlayNet.Kernel.Watchdog;
 using OverlayNet.Vip.Cleanup;
 using OverlayNet.Vip.Fence;
+using OverlayNet.Vip.Ingress;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.FloatingVips;
@@ -65,7 +66,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     /// <param name="events">Kind, action, object, message, revision.</param>
     /// <param name="watchdog">Device that stands behind the fences; null: none.</param>
     public FloatingVipRunner(
-        string nodeId, string stateDirectory, HostSysctls sysctls, RegistryClient client, SnapshotFollower follower,
+        string nodeId, string stateDirectory, HostSysctls sysctls, HeldAddresses held, RegistryClient client, SnapshotFollower follower,
         Action<string, string, string, string, long> events, TimeProvider time, ILoggerFactory loggers,
         PromisePeers? peers = null, string? watchdog = null)
     {
@@ -80,9 +81,10 @@ internal sealed partial class FloatingVipRunner : IDisposable
         if (watchdog is not null)
             _watchdog = new FenceWatchdog(() => new WatchdogDevice(watchdog, FenceWatchdog.Timeout), () => BootClock.Now, time,
                 text => Log.Watchdog(_logger, text));
-        _footprint = new VipFootprint(_journal, sysctls, _dispatcher, _logger);
+        _footprint = new VipFootprint(_journal, sysctls, held, _dispatcher, _logger);
+        _footprint.AdoptAddresses();
         _services = new VipServices(nodeId, _store, set => _states.GetOrAdd(set, _ => new VipStateReporter(_notifier)), _dispatcher,
-            Record, time, _logger, peers, _watchdog, () => _incarnation);
+            Record, time, _logger, peers, _watchdog, () => _incarnation, held);
     }
 
     /// <summary>Whether the managers say that this node is not a member; the result is null while they do not answer.</summary>
@@ -424,7 +426,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             {
                 plain.End(keepLease: false, plan);
                 foreach (var entry in _journal.Entries.Where(entry => entry.Set == plan.Set))
-                    VipFootprint.RemoveAddresses(entry, socket);
+                    _footprint.RemoveAddresses(entry, socket);
             }
             if (_refused.GetValueOrDefault(plan.Set).Reason != e.Reason())
             {

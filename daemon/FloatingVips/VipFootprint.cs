@@ -3,6 +3,7 @@ using OverlayNet.Daemon.Planners;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Vip.Fence;
+using OverlayNet.Vip.Ingress;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.FloatingVips;
@@ -11,7 +12,8 @@ namespace OverlayNet.Daemon.FloatingVips;
 /// What floating VIPs leave on the host: addresses, routes, macvlans, sysctls and gates. Records them in the journal before they are
 /// added, and removes them afterwards.
 /// </summary>
-internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysctls, GateDispatcher dispatcher, ILogger logger)
+internal sealed partial class VipFootprint(
+    VipJournal journal, HostSysctls sysctls, HeldAddresses held, GateDispatcher dispatcher, ILogger logger)
 {
     private const string SysctlOwner = "floating-vips", MacvlanMark = "overlaynet:vip:";
 
@@ -145,6 +147,13 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
         sysctls.Plan(SysctlOwner, [.. arp, .. promotion]).ForEach(sysctls.Apply);
     }
 
+    /// <summary>The ports of the addresses that an earlier process has left stay open until <see cref="RemoveStale"/>.</summary>
+    public void AdoptAddresses()
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+        held.Add(new RouteAddresses(socket).Dump().Where(IsOurs).Select(address => address.Address));
+    }
+
     /// <summary>Removes the addresses, routes and macvlans of an earlier process. Its gates stay.</summary>
     /// <returns>The addresses that the host had. Those of a fenced floating VIP expire with its lease.</returns>
     public HashSet<IPAddress> RemoveStale()
@@ -187,7 +196,7 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
         }
     }
 
-    public static void RemoveAddresses(JournalEntry entry, NetlinkSocket socket)
+    public void RemoveAddresses(JournalEntry entry, NetlinkSocket socket)
     {
         var (links, addresses) = (new RouteLinks(socket), new RouteAddresses(socket));
         foreach (var name in entry.Addresses.Keys)
@@ -197,6 +206,7 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
             foreach (var address in addresses.Dump().Where(address => address.Interface == link.Index && entry.Owns(address)))
                 addresses.DeleteIfThere(address);
         }
+        held.Remove(entry.Addresses.Values.SelectMany(list => list).Select(text => VirtualAddress.Parse(text).Address));
     }
 
     private static bool IsOurMacvlan(Link link) => link.Alias?.StartsWith(MacvlanMark, StringComparison.Ordinal) == true;

@@ -1,4 +1,5 @@
 using OverlayNet.Vip.Fence;
+using OverlayNet.Vip.Ingress;
 
 namespace OverlayNet.Daemon.FloatingVips;
 
@@ -9,4 +10,4 @@ namespace OverlayNet.Daemon.FloatingVips;
 internal sealed record VipServices(
     string NodeId, RegistryLeaseStore Leases, Func<string, VipStateReporter> States, GateDispatcher Dispatcher,
     Action<FloatingVipInstance, string, string> Record, TimeProvider Time, ILogger Logger, IPromisePeers? Peers, FenceWatchdog? Watchdog,
-    Func<SeenIncarnation> Incarnation);
+    Func<SeenIncarnation> Incarnation, HeldAddresses Held);

@@ -172,13 +172,21 @@ public static class VipPlanner
         var hasClients = own is not null || LocalNetworks.HasHostAccess(snapshot, nodeId, network);
         return [.. services.Where(service => hasClients || LocalNetworks.IsPublished(snapshot, service)).SelectMany(Of)];
 
+        VipPort Marked(VipPort port) => port with
+        {
+            IsOnFloatingVip = port.On is { } on && on == NetworkPrefix.Only(on.BaseAddress) && snapshot.VipsAt(on.BaseAddress).Any(),
+        };
+
         IEnumerable<VipService> Of(Service service)
         {
-            if (planned(service) is var known && known.FirstOrDefault()?.Fronts.SequenceEqual(fronts[service.Id]) == true)
+            if (planned(service) is var known && known.FirstOrDefault() is { } before
+                && before.Fronts.SequenceEqual(fronts[service.Id]) && before.Ports.All(port => port == Marked(port)))
                 return known;
             var backends = backendsOf(service);
-            var fresh = PlanService(backends, nodeId, now) with
+            var fresh = PlanService(backends, nodeId, now);
+            fresh = fresh with
             {
+                Ports = [.. fresh.Ports.Select(Marked)],
                 Fronts = [.. fronts[service.Id]],
                 ReachesOutside = service.Peering is { Remotes.Count: > 0 },
             };
@@ -190,7 +198,7 @@ public static class VipPlanner
 
     /// <summary>
     /// The ports of floating VIPs that services of a network answer here, by service. They are in place on every node that may hold
-    /// the VIP: which of them answers is the gate's and the address's matter, so a take-over has nothing to write.
+    /// the VIP, so that a takeover only has to add the address to <see cref="Vip.Ingress.HeldAddresses"/>.
     /// </summary>
     private static ILookup<string, VipFront> Fronts(Snapshot snapshot, string nodeId, Network network)
     {

@@ -15,6 +15,9 @@ internal sealed record HostForward(PortRange Ports, IPEndPoint Inside, Publicati
     /// <summary>The part of a port on all addresses that is on the loopback addresses. A process that listens there keeps it.</summary>
     internal bool IsLoopbackPart => !IsScoped && Ports.On is not null;
 
+    /// <summary>It is on a floating VIP, and applies only while that is among the <see cref="HeldAddresses"/>.</summary>
+    internal bool NeedsHeldAddress { get; init; } = Publication.IsFloating || Publication.Port.IsOnFloatingVip;
+
     /// <summary>New connections are dropped, so that their clients try again, while the balancer is not yet ready for it.</summary>
     internal bool IsSuspended { get; init; }
 

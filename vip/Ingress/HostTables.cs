@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Net;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
@@ -10,7 +11,7 @@ namespace OverlayNet.Vip.Ingress;
 internal sealed record WantedTable(VipNetwork Network, IPAddress Inside, IReadOnlyList<HostForward> Forwards);
 
 /// <summary>Keeps the host's tables for published ports, and its conntrack entries, as wanted. Not thread-safe.</summary>
-internal sealed class HostTables(IngressHost host, TimeProvider time)
+internal sealed class HostTables(IngressHost host, HeldAddresses held, TimeProvider time)
 {
     // Replies that were under way during a change have arrived by then.
     private static readonly TimeSpan SecondSweepAfter = TimeSpan.FromSeconds(2);
@@ -23,6 +24,7 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
 
     // The host's addresses when its flows were last checked; null: the tables have changed since.
     private HashSet<IPAddress>? _sweptWith;
+    private ImmutableHashSet<IPAddress> _sweptWithHeld = [];
     private DateTimeOffset? _secondSweepAt;
 
     // Of IngressHost.MasqueradeTable when the flows were last checked. The kernel never gives a handle to a second table.
@@ -50,10 +52,8 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
             if (!_written.ContainsKey(name) && IngressTables.ReadRules(nft, name).Count == 0 && !free.Exists(one => one.IsRestricted))
                 continue;
             var table = builder.Build(wanted.Network.Vni, SuspendChanged(nft, wanted, free, (old, next) => old.HasSameRules(next)));
-            if (table.IsIn(nft))
-                continue;
-            _sweptWith = null;
-            table.Replace(nft);
+            if (held.Reconcile(nft, table, write: true))
+                _sweptWith = null;
         }
     }
 
@@ -81,16 +81,13 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
             if (unwritten.Contains(wanted.Network.Netns))
                 free = SuspendChanged(nft, wanted, free, (old, next) => old.HasSameService(next));
             var table = new IngressTables(host, wanted.Inside).Build(wanted.Network.Vni, free);
-            var differs = !table.IsIn(nft);
+            var differs = held.Reconcile(nft, table, write);
             if (differs)
                 changes.Add(new VipChange(PublishedPorts.Name, wanted.Network.Name, "host", $"{name} written"));
             if (!write)
                 continue;
             if (differs)
-            {
                 _sweptWith = null;
-                table.Replace(nft);
-            }
             _written[name] = free;
         }
         var names = tables.Select(NameOf).ToHashSet();
@@ -135,7 +132,9 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
             return free.ConvertAll(next => next with { IsSuspended = !open[next.Ports].Any(old => continues(old, next)) });
         }
         // An earlier daemon's table does not name its services, so after any change only its plain ports stay open.
-        if (new IngressTables(host, wanted.Inside).Build(wanted.Network.Vni, free).IsIn(nft))
+        // Releases up to 0.3 wrote the same ports without the set of held addresses.
+        if (new[] { free, free.ConvertAll(next => next with { NeedsHeldAddress = false }) }
+            .Any(forwards => HeldAddresses.HasRules(nft, new IngressTables(host, wanted.Inside).Build(wanted.Network.Vni, forwards))))
             return free;
         var plain = OwnedTable.Exists(nft, name) ? IngressTables.ReadSets(nft, name).ToHashSet() : [];
         return free.ConvertAll(next => next with { IsSuspended = !(IngressTables.IsInSet(next) && plain.Contains(next.Ports)) });
@@ -148,15 +147,16 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
     /// <summary>An address that arrives, such as a floating VIP, turns flows that left the host into flows to a published port.</summary>
     private void SweepFlows(VipConfig config, NetworkNamespace netns, HostSockets sockets, List<VipChange> changes)
     {
-        var forwards = _written.Values.SelectMany(table => table);
+        var (forwards, heldNow) = (_written.Values.SelectMany(table => table), held.Current);
         var (hasUdp, now) = (forwards.Any(forward => forward.Ports.Protocol == VipPort.Udp), time.GetUtcNow());
-        var isChanged = _sweptWith is null || (hasUdp && !_sweptWith.SetEquals(sockets.Addresses));
+        var isChanged = _sweptWith is null || (hasUdp && !(_sweptWith.SetEquals(sockets.Addresses) && _sweptWithHeld == heldNow));
         if (!isChanged && !(_secondSweepAt <= now))
             return;
         _secondSweepAt = isChanged && hasUdp ? now + SecondSweepAfter : null;
-        if (HostFlows.Sweep(netns, host, config, forwards, sockets.Addresses) is > 0 and var deleted)
+        var active = forwards.Where(forward => !forward.NeedsHeldAddress || heldNow.Contains(forward.Ports.On!.Value.BaseAddress));
+        if (HostFlows.Sweep(netns, host, config, active, sockets.Addresses) is > 0 and var deleted)
             changes.Add(new VipChange(PublishedPorts.Name, "all", "host", $"{deleted} stale conntrack entries deleted"));
-        _sweptWith = sockets.Addresses;
+        (_sweptWith, _sweptWithHeld) = (sockets.Addresses, heldNow);
     }
 
     private NfTable NameOf(WantedTable table) =>

@@ -68,6 +68,7 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
             [
                 PortSet(Ports), PortSet(LoopbackPorts),
                 .. shifted.Select(MapName).Distinct().Select(name => NfSet.Map(name, NfType.InetService, 2, NfType.InetService, 2)),
+                .. forwards.Where(forward => forward.NeedsHeldAddress).Take(1).Select(_ => HeldSet()),
             ],
             Elements =
             [
@@ -111,9 +112,9 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
         foreach (var forward in forwards.Where(forward => !IsInSet(forward) && (isLocal || !forward.IsLoopbackPart)))
         {
             if (!isLocal && forward.Publication.Service is { AllowFrom.Count: > 0 } service)
-                yield return ("allowed clients", Match(forward.Ports).Verdict(NfVerdict.Jump(AllowChain(service))));
+                yield return ("allowed clients", Match(forward).Verdict(NfVerdict.Jump(AllowChain(service))));
             yield return (forward.Ports.ToString(),
-                forward.IsSuspended ? Match(forward.Ports).Verdict(NfVerdict.Drop) : Translate(forward));
+                forward.IsSuspended ? Match(forward).Verdict(NfVerdict.Drop) : Translate(forward));
         }
     }
 
@@ -129,14 +130,25 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
         yield return ("not allowed", new NfExpressions().Counter().Verdict(NfVerdict.Drop));
     }
 
-    // nft reads a port translation back only after a match of the protocol.
-    private NfExpressions Match(PortRange ports) => new NfExpressions().MatchL4Protocol(ports.Protocol)
-        .MatchDestinationPorts(ports.First, ports.Count).MatchDestination(ports.On ?? _loopback, inverted: ports.On is null)
-        .MatchLocalDestination();
+    private NfExpressions Match(HostForward forward)
+    {
+        var ports = forward.Ports;
+        // nft reads a port translation back only after a match of the protocol.
+        var rule = new NfExpressions().MatchL4Protocol(ports.Protocol).MatchDestinationPorts(ports.First, ports.Count)
+            .MatchDestination(ports.On ?? _loopback, inverted: ports.On is null).MatchLocalDestination();
+        var (destinationOffset, length) = _family == NfFamily.IPv4 ? (16, 4) : (24, 16);
+        return forward.NeedsHeldAddress
+            ? rule.Payload(NfPayloadBase.Network, destinationOffset, length, 0).Lookup(HeldAddresses.SetName, 0)
+            : rule;
+    }
+
+    private NfSet HeldSet() => _family == NfFamily.IPv4
+        ? new(HeldAddresses.SetName) { KeyType = NfType.IPv4Address, KeyLength = 4 }
+        : new(HeldAddresses.SetName) { KeyType = NfType.IPv6Address, KeyLength = 16 };
 
     private NfExpressions Translate(HostForward forward)
     {
-        var rule = Match(forward.Ports).Immediate(8, inside.GetAddressBytes());
+        var rule = Match(forward).Immediate(8, inside.GetAddressBytes());
         if (forward.Inside.Port == forward.Ports.First)
             return rule.DestinationNat(_family, 8);
         return (forward.Ports.Count == 1

@@ -10,12 +10,12 @@ namespace OverlayNet.Vip.Ingress;
 /// Serves what comes into the networks by their uplinks: published ports, which the host forwards there, and the host's own connections
 /// to service VIPs. An nft balancer of its own chooses the backend, whichever balancer serves the containers. Not thread-safe.
 /// </summary>
-public sealed class PublishedPorts(IngressHost host, TimeProvider time) : IIngress
+public sealed class PublishedPorts(IngressHost host, HeldAddresses held, TimeProvider time) : IIngress
 {
     internal const string Name = "ingress";
     private readonly NftBalancer _balancer = new(Name, NftSchema.PublishedPrefix);
     private readonly FlowReconciler _flows = new(Name, time);
-    private readonly HostTables _host = new(host, time);
+    private readonly HostTables _host = new(host, held, time);
 
     // VNIs of networks whose namespace is known to have no tables of this kind. Most are opened only once.
     private readonly HashSet<int> _unused = [];

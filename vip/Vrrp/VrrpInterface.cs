@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.Vip.Ingress;
 
 namespace OverlayNet.Vip.Vrrp;
 
@@ -65,6 +66,9 @@ public sealed class VrrpInterface : IDisposable
     public VirtualRouting Routing { get; } = null!;
     public int Index => _link.Index;
 
+    /// <inheritdoc cref="VrrpMember.Held"/>
+    public HeldAddresses? Held { get; init; }
+
     /// <summary>
     /// The primary address: IPv4, the interface's first that is not virtual; IPv6, its link-local one (RFC 9568 §5.1.2.1).
     /// </summary>
@@ -73,6 +77,9 @@ public sealed class VrrpInterface : IDisposable
     /// <returns>Null while the interface has none.</returns>
     public IPAddress? PrimaryAddress(IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress? current = null) =>
         Primary(_addresses.Dump(), virtualAddresses, current);
+
+    /// <summary>Whether this daemon or keepalived has added the address. Always false before Linux 5.18.</summary>
+    public static bool IsVirtual(LinkAddress address) => address.Protocol is VirtualProtocol or KeepalivedProtocol;
 
     /// <summary>Takes another configuration of the same VRID and family.</summary>
     /// <exception cref="KernelException">The kernel refused the multicast group.</exception>
@@ -107,8 +114,9 @@ public sealed class VrrpInterface : IDisposable
     /// <summary>Adds the addresses or refreshes their lifetime. IPv6 ones are usable at once, without duplicate detection.</summary>
     /// <param name="lifetime">The kernel removes them after this (whole seconds, rounded up); null: never.</param>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
-    public void Add(IEnumerable<VirtualAddress> addresses, TimeSpan? lifetime)
+    public void Add(IReadOnlyCollection<VirtualAddress> addresses, TimeSpan? lifetime)
     {
+        Held?.Add(addresses.Select(address => address.Address));
         if (OnMacvlan)
             _links.Set(_addressLink.Index, new LinkChange { Up = true });
         foreach (var address in addresses)
@@ -122,10 +130,18 @@ public sealed class VrrpInterface : IDisposable
     /// <summary>Removes the addresses; those that are not there are fine.</summary>
     /// <param name="all">Nothing of the virtual router stays here.</param>
     /// <exception cref="NetlinkException">Any other refusal.</exception>
-    public void Remove(IEnumerable<VirtualAddress> addresses, bool all = true)
+    public void Remove(IReadOnlyCollection<VirtualAddress> addresses, bool all = true)
     {
-        foreach (var address in addresses)
-            _addresses.DeleteIfThere(Configured(address));
+        try
+        {
+            foreach (var address in addresses)
+                _addresses.DeleteIfThere(Configured(address));
+        }
+        finally
+        {
+            // Also if the interface has gone.
+            Held?.Remove(addresses.Select(address => address.Address));
+        }
 
         // Up, a backup would take in, and possibly forward, what is sent to the virtual MAC address.
         if (OnMacvlan && all)
@@ -163,7 +179,7 @@ public sealed class VrrpInterface : IDisposable
     private IPAddress? Primary(List<LinkAddress> there, IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress? current) => there
         .Where(a => a.Interface == _link.Index && a.Address.AddressFamily == _family && (a.Flags & AddressFlags.Tentative) == 0)
         .Where(a => _family == AddressFamily.InterNetwork || a.Address.IsIPv6LinkLocal || a.Address.Equals(_preferred))
-        .Where(a => a.Protocol is not (VirtualProtocol or KeepalivedProtocol) && !virtualAddresses.Any(v => v.Address.Equals(a.Address)))
+        .Where(a => !IsVirtual(a) && !virtualAddresses.Any(v => v.Address.Equals(a.Address)))
         .OrderByDescending(a => a.Address.Equals(_preferred)).ThenByDescending(a => a.Address.Equals(current))
         .ThenBy(a => _family == AddressFamily.InterNetwork && (a.Flags & AddressFlags.Secondary) != 0)
         .Select(a => a.Address).FirstOrDefault();

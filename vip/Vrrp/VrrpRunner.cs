@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
+using OverlayNet.Vip.Ingress;
 
 namespace OverlayNet.Vip.Vrrp;
 
@@ -16,6 +17,9 @@ public sealed record VrrpMember(string Interface, VrrpConfig Config, string? Add
 
     /// <summary>The addresses, routes and rules are in use by a router that has just ended, and stay in place.</summary>
     public bool Adopts { get; init; }
+
+    /// <summary>Follows the addresses that the router has on the host; null: none has ports.</summary>
+    public HeldAddresses? Held { get; init; }
 }
 
 /// <summary>What runs on a runner's thread beside its routers, before them at every turn.</summary>
@@ -158,7 +162,7 @@ public sealed partial class VrrpRunner : IDisposable
         try
         {
             foreach (var member in _config)
-                opened.Add(new VrrpInterface(member.Config, member.Interface, member.AddressInterface));
+                opened.Add(new VrrpInterface(member.Config, member.Interface, member.AddressInterface) { Held = member.Held });
             for (var i = 0; i < opened.Count; i++)
             {
                 if (_config[i].Adopts)

@@ -236,6 +236,26 @@ public sealed class PublishedPortsTests : IDisposable
     }
 
     [Fact]
+    public void A_table_without_the_set_of_held_addresses_is_upgraded_without_suspending_its_ports()
+    {
+        var only = _net.AddContainer("only");
+        Serve(false, only);
+        var service = Service(only.AsServer(8));
+        var port = service.Ports[0] with { On = new IPNetwork(Outside(false), 32) };
+        Apply(service with { Ports = [port] });
+        using var held = new HeldAddresses("test");
+        held.Add([Outside(false)]);
+        using var upgraded = new PublishedPorts(new IngressHost("test") { Netns = _host.Path }, held, TimeProvider.System);
+
+        var report = upgraded.Apply(_net.Config(service with { Ports = [port with { IsOnFloatingVip = true }] }));
+
+        // A suspended port would have been opened again, which is reported.
+        Assert.DoesNotContain(report.Changes, change => change.Where == "host");
+        using var connection = VipTraffic.Connect(_world, Outside(false), 8080);
+        Assert.Equal("only", connection.Server);
+    }
+
+    [Fact]
     public void The_process_that_holds_a_port_is_named()
     {
         using var listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -249,7 +269,7 @@ public sealed class PublishedPortsTests : IDisposable
         Assert.Null(HostSockets.HolderOnThisHost(new PortRange(VipPort.Tcp, IPNetwork.Parse("127.0.0.1/32"), port, 1), []));
     }
 
-    private PublishedPorts NewIngress() => new(new IngressHost("test") { Netns = _host.Path }, TimeProvider.System);
+    private PublishedPorts NewIngress() => new(new IngressHost("test") { Netns = _host.Path }, new("test"), TimeProvider.System);
 
     private Socket Listen(IPAddress address)
     {
