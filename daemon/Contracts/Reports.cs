@@ -14,6 +14,9 @@ public sealed record StatusReport
     public string? NodeId { get; init; }
     public string? NodeName { get; init; }
 
+    /// <summary>Null: the node is not a member, or its daemon is down or of an earlier release.</summary>
+    public UnderlayStatus? Underlay { get; init; }
+
     /// <summary>Only in the response to init and join. False: the request had ifNeeded, and there was nothing to do.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public bool? Changed { get; init; }
@@ -59,6 +62,13 @@ public sealed record StatusReport
     /// <summary>Kernel features that are missing, each with the path chosen instead.</summary>
     public IReadOnlyList<string> Missing { get; set; } = [];
 }
+
+/// <summary>Where a node sends and receives the cluster's traffic.</summary>
+/// <param name="AdvertisedAddress">What other nodes use. It differs from <paramref name="Address"/> behind a 1:1 NAT.</param>
+/// <param name="Interface">Null: the host does not have the address now.</param>
+/// <param name="OtherAddresses">Those of the host that the node could use instead.</param>
+public sealed record UnderlayStatus(
+    IPAddress Address, IPAddress AdvertisedAddress, string? Interface, IReadOnlyList<IPAddress> OtherAddresses);
 
 /// <summary>One part of the daemon: overlay, vip, dns, registry, agent.</summary>
 public sealed record PartStatus

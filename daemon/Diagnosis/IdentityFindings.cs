@@ -95,11 +95,8 @@ internal static class IdentityFindings
                 Severity = "error",
                 Check = "host.underlay",
                 Object = membership.HostAddress.ToString(),
-                Message = "no interface of this host has the node's underlay address, so VXLAN traffic from other nodes cannot arrive",
-                Remedy = membership.Role == NodeRole.Worker || agent.Follower.Current.Managers.Count() == 1
-                    ? "add the address to an interface again, or set node.address to an address of this host and restart the daemon"
-                    : "add the address to an interface again; to move this manager to another, use 'overlaynet node demote " +
-                        $"{membership.NodeName}' on another manager, and 'node promote' once 'node ls' shows the new address",
+                Message = LostAddress.Message,
+                Remedy = LostAddress.Remedy(membership.NodeName, membership.Role, agent.Follower.Current.Managers.Count()),
             };
         }
     }

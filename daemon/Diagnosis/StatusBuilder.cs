@@ -1,6 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Apply;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
@@ -28,6 +29,7 @@ internal static class StatusBuilder
             ClusterId = agent.Membership.ClusterId,
             NodeId = agent.Membership.NodeId,
             NodeName = agent.Membership.NodeName,
+            Underlay = HostFacts.Underlay(agent.Membership.HostAddress, agent.Membership.Address),
             Role = agent.Membership.Role,
             Witness = agent.IsWitness,
             RegistryRevision = snapshot.Revision,

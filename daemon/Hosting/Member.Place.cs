@@ -19,7 +19,9 @@ internal sealed partial class Member
     private NodePlace LookAtHost()
     {
         var membership = _identity.Current.Membership;
-        return Agent.Registry.Session!.Place = _place.Look(membership, HostAddresses(), TowardsOthers);
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+        return Agent.Registry.Session!.Place =
+            _place.Look(membership, HostFacts.Addresses(socket), index => new RouteLinks(socket).Get(index)?.Name, TowardsOthers);
     }
 
     private async Task FollowPlaceAsync()
@@ -76,12 +78,6 @@ internal sealed partial class Member
     }
 
     private bool HasAddress() => HostFacts.Has(_identity.Current.Membership.HostAddress);
-
-    private static IReadOnlyList<LinkAddress> HostAddresses()
-    {
-        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        return HostFacts.Addresses(socket);
-    }
 
     private IPAddress? TowardsOthers()
     {

@@ -1,8 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Contracts;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.Machine;
 
@@ -37,6 +39,20 @@ public static class HostFacts
 
     /// <summary>All that interfaces of this host have.</summary>
     public static IReadOnlyList<LinkAddress> Addresses(NetlinkSocket socket) => [.. new RouteAddresses(socket).Dump()];
+
+    /// <summary>Whether other nodes could reach this host there, and the address is no floating VIP.</summary>
+    public static bool CanBeNodeAddress(LinkAddress address) =>
+        OwnAddress.IsReachable(address.Address) && !VrrpInterface.IsVirtual(address);
+
+    /// <summary>The interface of the node's address, and the addresses that it could have instead.</summary>
+    public static UnderlayStatus Underlay(IPAddress own, IPAddress advertised)
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+        var addresses = Addresses(socket);
+        var link = addresses.FirstOrDefault(one => one.Address.Equals(own));
+        return new UnderlayStatus(own, advertised, link is null ? null : new RouteLinks(socket).Get(link.Interface)?.Name,
+            [.. addresses.Where(CanBeNodeAddress).Select(one => one.Address).Except([own])]);
+    }
 
     /// <summary>True when an interface of this host has the address.</summary>
     public static bool Has(IPAddress address)

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Security;
@@ -26,44 +27,50 @@ internal sealed record TakenSettings
     public IPAddress? AdvertiseAddress { get; init; }
 }
 
+/// <summary>Where the host last had the node's address (<c>identity/interface.json</c>).</summary>
+internal sealed record AddressLocation(IPAddress Address, int PrefixLength, string Interface);
+
 [JsonSourceGenerationOptions(
     GenerationMode = JsonSourceGenerationMode.Metadata,
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, Converters = [typeof(IPAddressConverter)])]
 [JsonSerializable(typeof(TakenSettings))]
+[JsonSerializable(typeof(AddressLocation))]
 internal sealed partial class TakenSettingsJson : JsonSerializerContext;
 
 /// <summary>
 /// The name and the address that a node is to have: what its configuration says since it was changed; else what it has, for as long as
-/// its host has that address; then, on a worker, another one of its host. What 'init' and 'join' were given stays, whatever the
-/// configuration said by then.
+/// its host has that address; then, on a worker, another one in the same subnet or on the same interface. What 'init' and 'join' were
+/// given stays, whatever the configuration said by then.
 /// </summary>
 internal sealed class OwnPlace
 {
-    /// <summary>
-    /// An address may be gone for a moment, as when a lease is renewed; and after a start the network's interface may come later than
-    /// another, from which the managers can be reached as well.
-    /// </summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2), PatienceWithOtherNetworks = TimeSpan.FromSeconds(30);
-    private readonly string _file;
+    // An address may be gone for a moment, as when a lease is renewed; and at boot an interface gets its subnets one after the other.
+    private static readonly TimeSpan SameSubnetDelay = TimeSpan.FromSeconds(2), SameInterfaceDelay = TimeSpan.FromSeconds(30);
+    private readonly string _file, _locationFile;
     private readonly TimeProvider _time;
     private readonly TakenSettings _configured;
     private TakenSettings _taken;
+    private AddressLocation? _location, _savedLocation;
     private long? _goneSince;
 
     public OwnPlace(string stateDirectory, string name, IPAddress? address, TimeProvider time, IPAddress? advertised = null)
     {
         (_file, _time) = (Path.Combine(stateDirectory, "identity", "settings.json"), time);
         _configured = new TakenSettings { Name = name, Address = address, AdvertiseAddress = advertised };
-        _taken = Load() ?? _configured;
+        _taken = Load(_file, TakenSettingsJson.Default.TakenSettings) ?? _configured;
+        _locationFile = Path.Combine(stateDirectory, "identity", "interface.json");
+        _location = _savedLocation = Load(_locationFile, TakenSettingsJson.Default.AddressLocation);
     }
 
     /// <param name="links">The addresses that the host has.</param>
+    /// <param name="nameOf">The name of an interface by its index, which changes when the interface is created again.</param>
     /// <param name="towardsManagers">The one that it reaches managers from; asked only when it is needed.</param>
     /// <returns>The address is null while the host has none that the node could be reached at.</returns>
-    public NodePlace Look(Membership membership, IReadOnlyList<LinkAddress> links, Func<IPAddress?> towardsManagers)
+    public NodePlace Look(Membership membership, IReadOnlyList<LinkAddress> links, Func<int, string?> nameOf,
+        Func<IPAddress?> towardsManagers)
     {
-        var (name, own) = OnHost(membership, links, towardsManagers);
+        var (name, own) = OnHost(membership, links, nameOf, towardsManagers);
         var advertised = IsAdvertisedChanged ? _configured.AdvertiseAddress : membership.LocalAddress is null ? null : membership.Address;
         return own is null || advertised is null || advertised.Equals(own) ? new(name, own)
             : NodeAddresses.CanStandFor(own, advertised) ? new(name, advertised, own)
@@ -73,15 +80,17 @@ internal sealed class OwnPlace
     private bool IsAdvertisedChanged => !Equals(_configured.AdvertiseAddress, _taken.AdvertiseAddress);
 
     private (string Name, IPAddress? Address) OnHost(Membership membership, IReadOnlyList<LinkAddress> links,
-        Func<IPAddress?> towardsManagers)
+        Func<int, string?> nameOf, Func<IPAddress?> towardsManagers)
     {
         var host = links.Select(link => link.Address).ToHashSet();
         var name = _configured.Name != _taken.Name ? _configured.Name! : membership.NodeName;
         if (_configured.Address is { } wanted && host.Contains(wanted)
             && (!wanted.Equals(_taken.Address) || !host.Contains(membership.HostAddress)))
             return (name, wanted);
-        if (host.Contains(membership.HostAddress))
+        if (links.FirstOrDefault(link => link.Address.Equals(membership.HostAddress)) is { } own)
         {
+            if (nameOf(own.Interface) is { } device)
+                _location = new AddressLocation(own.Address, own.PrefixLength, device);
             _goneSince = null;
             return (name, membership.HostAddress);
         }
@@ -90,9 +99,19 @@ internal sealed class OwnPlace
         if (_configured.Address is not null || membership.Role == NodeRole.Manager
             || towardsManagers() is not { } other || other.AddressFamily != membership.Address.AddressFamily)
             return (name, null);
-        var isNear = links.Any(
-            link => link.Address.Equals(other) && NetworkPrefix.Containing(other, link.PrefixLength).Contains(membership.HostAddress));
-        return (name, _time.GetElapsedTime(_goneSince.Value) >= (isNear ? Patience : PatienceWithOtherNetworks) ? other : null);
+        var delay = links.Where(link => link.Address.Equals(other) && HostFacts.CanBeNodeAddress(link))
+            .Min(link => DelayOfMove(membership.HostAddress, link, nameOf));
+        return (name, _time.GetElapsedTime(_goneSince.Value) >= delay ? other : null);
+    }
+
+    /// <returns>Null: never. Another network may be less trusted, as the internet is while a VPN is down.</returns>
+    private TimeSpan? DelayOfMove(IPAddress from, LinkAddress to, Func<int, string?> nameOf)
+    {
+        var last = from.Equals(_location?.Address) ? _location : null;
+        // The narrower prefix counts: a LAN's 10.0.0.0/8 is not the subnet of a VPN's 10.8.0.0/24.
+        return NetworkPrefix.Containing(to.Address, Math.Max(to.PrefixLength, last?.PrefixLength ?? 0)).Contains(from) ? SameSubnetDelay
+            : last is not null && last.Interface == nameOf(to.Interface) ? SameInterfaceDelay
+            : null;
     }
 
     /// <summary>What the configuration says and the node has not; null: nothing.</summary>
@@ -105,20 +124,26 @@ internal sealed class OwnPlace
         : null;
 
     /// <summary>Keeps in mind what the configuration says, once the node has it: only what is changed from then on counts.</summary>
+    /// <remarks>Also saves where the address is, for a start while it is gone.</remarks>
     /// <exception cref="IOException">The disk refuses; it is tried again.</exception>
     public void Settle(Membership membership)
     {
+        if (_location is { } location && location != _savedLocation)
+        {
+            WholeFile.Replace(_locationFile, JsonSerializer.SerializeToUtf8Bytes(location, TakenSettingsJson.Default.AddressLocation));
+            _savedLocation = location;
+        }
         if (Unmet(membership) is not null || (_taken == _configured && File.Exists(_file)))
             return;
         WholeFile.Replace(_file, JsonSerializer.SerializeToUtf8Bytes(_configured, TakenSettingsJson.Default.TakenSettings));
         _taken = _configured;
     }
 
-    private TakenSettings? Load()
+    private static T? Load<T>(string file, JsonTypeInfo<T> type) where T : class
     {
         try
         {
-            return JsonSerializer.Deserialize(File.ReadAllBytes(_file), TakenSettingsJson.Default.TakenSettings);
+            return JsonSerializer.Deserialize(File.ReadAllBytes(file), type);
         }
         catch (Exception e) when (e is IOException or JsonException or UnauthorizedAccessException)
         {

@@ -34,6 +34,40 @@ public sealed class RoutedHostTests
     }
 
     [Fact]
+    public void A_new_member_names_its_address_and_a_worker_without_its_VPN_gives_the_remedy()
+    {
+        using var cluster = Cluster.Lay(2);
+        var (manager, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
+        Sh(worker.Netns, $"{AddVpn}; ip address add 10.8.0.2/24 dev vpn0");
+        Sh(manager.Netns, $"ip route add 10.8.0.2 via {worker.Address}");
+        foreach (var node in cluster.Nodes)
+        {
+            SetAddress(node);
+            node.Start();
+        }
+
+        var init = manager.Cli("init");
+        var join = worker.Cli("join", "--token", manager.Cli("token", "show", "--quiet", "worker").Text, "--address", "10.8.0.2",
+            manager.Address);
+
+        Assert.Contains($"uses the address {manager.Address} on eth0. This host also has {manager.Address6};", init.Output);
+        Assert.Contains($"warning: {manager.Address} is a public address", init.Error);
+        Assert.Contains($"uses the address 10.8.0.2 on vpn0. This host also has {worker.Address}", join.Output);
+        Assert.DoesNotContain("public", join.Error);
+
+        Wait.Until("the interface is saved", () => File.Exists($"{worker.State}/identity/interface.json"));
+        worker.Kill();
+        Sh(worker.Netns, "ip link delete vpn0");
+        worker.Start();
+        Assert.All(["status", "doctor"], command => Assert.Contains("set node.address", worker.TryCli(command).Output));
+        worker.Stop();
+        File.AppendAllText($"{worker.Directory}/config.yaml", $"node.address: {worker.Address}\n");
+        worker.Start();
+        Wait.Until("the remedy moves the node",
+            () => (string?)manager.CliJson("node", "inspect", worker.Name)[0]!["address"] == worker.Address, TimeSpan.FromSeconds(90));
+    }
+
+    [Fact]
     public void Summary_routes_block_no_network_but_specific_ones_do()
     {
         using var cluster = Cluster.Lay(2);

@@ -46,12 +46,13 @@ internal static class InitCommand
             var body = await provisioning.SendAsync(parsed, api,
                 () => api.PostAsync("/v1/init", request, OverlayNetJson.Default.InitRequest, cancellation), cancellation);
             var output = parsed.InvocationConfiguration.Output;
+            var status = ApiClient.Parse(body, OverlayNetJson.Default.StatusReport);
+            AddressNotice.Write(shell.WantsJson(parsed) ? TextWriter.Null : output, parsed.InvocationConfiguration.Error, status);
             if (shell.WantsJson(parsed))
             {
                 Shell.WriteJson(output, body);
                 return;
             }
-            var status = ApiClient.Parse(body, OverlayNetJson.Default.StatusReport);
             if (status.Changed == false)
             {
                 output.WriteLine(JoinCommand.Unchanged(status));

@@ -62,6 +62,8 @@ internal static class JoinCommand
                 () => api.PostAsync("/v1/cluster/join", request, OverlayNetJson.Default.JoinClusterRequest, cancellation), cancellation);
             var output = parsed.InvocationConfiguration.Output;
             var status = ApiClient.Parse(body, OverlayNetJson.Default.StatusReport);
+            AddressNotice.Write(shell.WantsJson(parsed) ? TextWriter.Null : output, parsed.InvocationConfiguration.Error,
+                status with { Witness = status.Witness || request.Witness });
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(output, body);
             else if (status.Changed == false)

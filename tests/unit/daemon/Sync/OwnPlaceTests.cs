@@ -3,6 +3,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.UnitTests.Daemon.Sync;
 
@@ -52,13 +53,59 @@ public sealed class OwnPlaceTests : IDisposable
         Assert.Equal(("node2", null), Look(place, New));
         _time.Advance(TimeSpan.FromSeconds(2));
         Assert.Equal(("node2", New), Look(place, New));
-        // Of another family it would be another underlay; of another network it may be there first after a start.
-        Assert.Equal(new("node2", null), place.Look(Member(), Links(IPAddress.Parse("2001:db8::2")), () => IPAddress.Parse("2001:db8::2")));
-        Assert.Equal(new("node2", null), place.Look(Member(), Links(Far), () => Far));
+        // Of another family it would be another underlay; of another subnet it may be there first after a start.
+        Assert.Null(AddressWith(place, Member(), Link("2001:db8::2/64")));
+        Assert.Null(AddressWith(place, Member(), Link($"{Far}/24")));
         _time.Advance(TimeSpan.FromSeconds(28));
-        Assert.Equal(new("node2", Far), place.Look(Member(), Links(Far), () => Far));
-        Assert.Equal(new("node2", null), place.Look(Member() with { Role = NodeRole.Manager }, Links(New), () => New));
+        Assert.Equal(Far, AddressWith(place, Member(), Link($"{Far}/24")));
+        Assert.Null(AddressWith(place, Member() with { Role = NodeRole.Manager }, Link($"{New}/24")));
     }
+
+    [Theory]
+    [InlineData("10.8.0.2/24", "10.8.0.9/24", "eth0", true)]
+    [InlineData("10.8.0.2/24", "10.9.0.2/24", "wg0", true)]
+    [InlineData("10.8.0.2/24", "203.0.113.2/24", "eth0", false)]
+    [InlineData("10.8.0.2/24", "10.1.0.2/8", "eth0", false)]
+    [InlineData("10.8.0.2/8", "10.1.0.2/24", "eth0", false)]
+    [InlineData("10.8.0.2/24", "169.254.7.7/16", "wg0", false)]
+    [InlineData("fd00:8::2/64", "fd00:8::9/64", "eth0", true)]
+    [InlineData("fd00:8::2/128", "fd00:9::2/128", "wg0", true)]
+    [InlineData("fd00:8::2/64", "2001:db8::2/64", "eth0", false)]
+    [InlineData("fd00:8::2/64", "fe80::2/64", "wg0", false)]
+    public void A_worker_moves_only_within_its_subnet_or_its_interface_also_after_a_reboot(string old, string next, string on, bool moves)
+    {
+        var (member, running) = (Member() with { Address = Link(old).Address }, Place("node2", null));
+        AddressWith(running, member, Link(old), "wg0");
+        running.Settle(member);
+        // The index is no help: after a reboot another interface has it.
+        foreach (var place in new[] { running, Place("node2", null) })
+        {
+            Assert.Null(AddressWith(place, member, Link(next), on));
+            _time.Advance(TimeSpan.FromHours(1));
+            Assert.Equal(moves ? Link(next).Address : null, AddressWith(place, member, Link(next), on));
+        }
+    }
+
+    [Fact]
+    public void A_worker_that_has_never_seen_its_address_moves_only_within_the_subnet_and_not_to_a_floating_vip()
+    {
+        var place = Place("node2", null);
+        Assert.Null(AddressWith(place, Member(), Link($"{Far}/24")));
+        _time.Advance(TimeSpan.FromHours(1));
+        Assert.Null(AddressWith(place, Member(), Link($"{Far}/24")));
+        Assert.Null(AddressWith(place, Member(), Link($"{New}/24") with { Protocol = VrrpInterface.VirtualProtocol }));
+        Assert.Equal(New, AddressWith(place, Member(), Link($"{New}/24")));
+    }
+
+    private static IPAddress? AddressWith(OwnPlace place, Membership member, LinkAddress only, string on = "eth0") =>
+        place.Look(member, [only], _ => on, () => only.Address).Address;
+
+    private static LinkAddress Link(string text) => new()
+    {
+        Interface = 2,
+        Address = VirtualAddress.Parse(text).Address,
+        PrefixLength = VirtualAddress.Parse(text).PrefixLength,
+    };
 
     private static Membership Member() => new()
     {
@@ -77,7 +124,7 @@ public sealed class OwnPlaceTests : IDisposable
 
     private static (string, IPAddress?) Look(OwnPlace place, params IPAddress[] host)
     {
-        var seen = place.Look(Member(), Links(host), () => New);
+        var seen = place.Look(Member(), Links(host), _ => "eth0", () => New);
         return (seen.Name, seen.Address);
     }
 

@@ -9,17 +9,16 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 internal static class LinkChecks
 {
     public static IEnumerable<Diagnosed> Run(CheckupInput input) =>
-        [.. Underlay(input.Node.Self, input.Host), .. input.Networks.SelectMany(network => Network(network)),
+        [.. Underlay(input.Node, input.Host), .. input.Networks.SelectMany(network => Network(network)),
             .. Unwanted(input.Node, [.. NamedNamespaces.List()])];
 
-    public static IEnumerable<Diagnosed> Underlay(Node? self, NamespaceReading host)
+    public static IEnumerable<Diagnosed> Underlay(NodeView node, NamespaceReading host)
     {
-        if (self is null)
+        if (node.Self is not { } self)
             yield break;
         if (host.Having(self.HostAddress) is not { } link)
-            yield return Diagnosed.Error("host.underlay", self.HostAddress.ToString(),
-                "no interface of this host has the node's underlay address, so VXLAN traffic from other nodes cannot arrive", null,
-                "add the address to an interface again, or leave the cluster and join with the new address");
+            yield return Diagnosed.Error("host.underlay", self.HostAddress.ToString(), LostAddress.Message, null,
+                LostAddress.Remedy(self.Name, self.Role, node.Snapshot.Nodes.Count(one => one.Role == NodeRole.Manager)));
         else if (!link.IsUp)
             yield return Diagnosed.Error("link.down", link.Name, $"the underlay interface {link.Name} is down", null,
                 $"ip link set {link.Name} up");
