@@ -55,7 +55,7 @@ public sealed class BundleCredentialTests
             var directory = Directory.CreateDirectory($"{cluster.Directory}/{name}").FullName;
             node.Cli("bundle", "--state", node.State, $"{directory}.tgz");
             Commands.Run("tar", "-xzf", $"{directory}.tgz", "-C", directory).Succeeded();
-            Assert.Contains("exit code 1: REDACTED", File.ReadAllText($"{directory}/overlaynet-node1/events.ndjson"));
+            Assert.Contains("with code 1: REDACTED", File.ReadAllText($"{directory}/overlaynet-node1/events.ndjson"));
             var found = Commands.Run("grep", "-ro", ".\\{0,100\\}MARK.\\{0,20\\}", directory);
             Assert.True(found.Code == 1, found.Output);
         }
