@@ -101,7 +101,7 @@ internal static class NodeRoutes
             FederationJson.Default.ListPeerReport),
         new(Get, "/v1/cached-state", Access.Local, "Stream the cluster state that this node uses, whole after each change, as JSON lines",
             call => CachedStateStream.AnswerAsync(call, daemon), null, Default.WatchMessage, ContentType: "application/x-ndjson"),
-        new(Get, "/v1/downgrade", Access.Local, "List features in use that the previous release does not support", call =>
+        new(Get, "/v1/downgrade", Access.Local, "List features in use that an earlier release does not support", call =>
         {
             daemon.RequireAgent();
             var known = daemon.Known ?? throw Refuse.Unavailable("this node has not yet received the cluster state");
