@@ -38,7 +38,7 @@ public sealed class HeldPortsTests
         AwaitAddress();
         AssertPorts(translated: true);
 
-        // The way back to keepalived. A fenced address stays blocked until the floating VIP is removed.
+        // Handing back to keepalived. A fenced address stays blocked until the floating VIP is removed.
         if (mode == "fenced")
             return;
         node.Stop();
