@@ -92,7 +92,8 @@ internal sealed partial class Member : IAsyncDisposable
             Flows = Agent.Plane.ReadFlows,
             HealthViews = Agent.Health,
             PeerRoutes = () => Agent.PeerProber.Ways,
-            Starting = () => _manager?.Store.Trouble is { Length: > 0 } trouble ? trouble
+            Starting = () => _manager is not { } manager ? "this node is not a manager"
+                : manager.Store.Trouble is { Length: > 0 } trouble ? trouble
                 : "the manager is still opening the cluster database",
             Audit = audit,
             Time = time,
@@ -274,8 +275,9 @@ internal sealed partial class Member : IAsyncDisposable
         {
             await ListenAsync(remote =>
             {
-                if (_manager is not null)
-                    ManagerApi.Map(remote, () => Services);
+                // Other nodes take whoever has a manager's certificate for a manager, and try the next one only after a 503.
+                if (_manager is not null || CertificateSubject.Of(Identity.Certificate)?.Role == NodeRole.Manager)
+                    ManagerApi.Map(remote, () => _manager?.Services ?? _copy);
             });
             if (_notListening is not null)
                 Log.Listening(_loggers.CreateLogger<Member>(), _identity.Current.Membership.HostAddress, _options.ApiPort);

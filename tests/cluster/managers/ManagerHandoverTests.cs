@@ -103,6 +103,8 @@ public sealed class ManagerHandoverTests
         Array.ForEach([manager, worker], node => UntilStatus(node, "this node was removed from the cluster"));
         Assert.DoesNotContain("after-worker", worker.Cli("network", "ls").Output);
         Assert.DoesNotContain("after-manager", manager.Cli("network", "ls").Output);
+        Wait.Until("the former manager sends nodes on to another", () => Commands.AsRootIn(first.Netns, "curl", "-sk", "-o", "/dev/null",
+            "-w", "%{http_code}", $"https://{manager.Address}:7373/v1/nodes").Text == "503");
     }
 
     [Fact]
