@@ -34,9 +34,15 @@ internal sealed partial class RedactedMessages(IEnumerable<string> credentials)
     public string OfJournal(string journal) => string.Join('\n', journal.Split('\n').Select(line =>
         line.Length == 0 || OwnLine().IsMatch(line) ? Of(line) : JournalPrefix().Match(line).Value + Redaction.Removed));
 
-    private string Of(string message) => Quotation().Replace(
-        _credentials.Aggregate(message, (text, credential) => text.Replace(credential, Redaction.Removed, StringComparison.Ordinal)),
-        "${before}" + Redaction.Removed);
+    private string Of(string message)
+    {
+        message = _credentials.Aggregate(message, (text, one) => text.Replace(one, Redaction.Removed, StringComparison.Ordinal));
+        return Quotation().Replace(Assignment().Replace(message, Redaction.Removed), "${before}" + Redaction.Removed);
+    }
+
+    /// <summary>The value of an environment variable, which a command line may begin with.</summary>
+    [GeneratedRegex(@"(?<=\b[A-Z][A-Z0-9_]+=)[^\s""\\]+")]
+    private static partial Regex Assignment();
 
     [GeneratedRegex("""
         (?<before>

@@ -90,6 +90,12 @@ internal sealed class RedactedSnapshot
                 _credentials.Add(text);
             return Redaction.Removed;
         }
+        // An assignment before the program, as in a shell: TOKEN=secret /bin/check.
+        if (text.TrimStart().Split(' ')[0].Contains('=', StringComparison.Ordinal))
+        {
+            _credentials.UnionWith([text, text.TrimStart().Split(' ')[0]]);
+            return Redaction.Removed;
+        }
         if (text.Split((char[]?)null, 2, StringSplitOptions.RemoveEmptyEntries) is not [var program, var arguments])
             return text;
         _credentials.Add(arguments);

@@ -53,6 +53,7 @@ public sealed class BundleCredentialTests
     [InlineData("notify program /bin/tell failed for state holder", "notify program /bin/tell failed for state holder")]
     [InlineData("priority is now 0: script mysql -p MARK is down", "priority is now 0: script mysql REDACTED is down")]
     [InlineData("process redis -a MARK is down", "process redis REDACTED is down")]
+    [InlineData("script API_KEY=MARK /bin/check is down", "script API_KEY=REDACTED REDACTED is down")]
     [InlineData("process haproxy is down", "process haproxy is down")]
     [InlineData("processes or checks are down: mysql -pMARK, eth1", "processes or checks are down: mysql REDACTED")]
     [InlineData("waiting for the first result of mysql -pMARK", "waiting for the first result of mysql REDACTED")]
@@ -67,6 +68,17 @@ public sealed class BundleCredentialTests
         Assert.Equal($"{Prefix}{Entry}{expected}\n", messages.OfJournal($"{Prefix}{Entry}{message}\n"));
         Assert.StartsWith($"{Prefix}{{\"Timestamp\"", messages.OfJournal(Prefix + json), StringComparison.Ordinal);
         Assert.DoesNotContain("MARK", messages.OfJournal(Prefix + json), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void An_assignment_before_a_program_is_not_taken_for_the_program()
+    {
+        var planted = Plant(OverlayNetJson.Default.RegistrySnapshot, "");
+        planted!["vips"]![0]!["tracks"]![0]!["target"] = "token=hunter22 /bin/check";
+
+        var redacted = new RedactedSnapshot(planted.Deserialize(OverlayNetJson.Default.RegistrySnapshot)!);
+
+        Assert.DoesNotContain("hunter22", redacted.Json + new RedactedMessages(redacted.Credentials).OfJson("\"ran token=hunter22\""));
     }
 
     [Fact]
