@@ -345,6 +345,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
 
     private HeartbeatRequest Compose()
     {
+        // A heartbeat through another interface would keep backends in service that no other node can reach.
+        if (Membership.Role == NodeRole.Worker && Registry.Session?.Place is { Address: null })
+            throw new IOException($"this host does not have the node's address {Membership.HostAddress}, so no heartbeat is sent");
         // Beats also come with every application; the host need not be read again for each.
         // Each network gives the host a link and routes, so a host with many is read less often.
         if (_time.GetElapsedTime(_hostReadAt) >= _options.HeartbeatInterval * Math.Clamp(Plane.NetworkCount / 10, 1, 4))
