@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Http;
+using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
@@ -32,7 +33,8 @@ internal static class ManagerDutyRoutes
             if (call.Caller.NodeId != request.NodeId)
                 throw Refuse.Forbidden(call.By, "a manager can request etcd membership only for itself",
                     "send the request from the manager that is joining");
-            await call.Part.EtcdVersions.RequireAsync(Resolve.Node(call.Current, request.NodeId).Name, request.EtcdVersion, call.Aborted);
+            await EtcdCompatibility.RequireAsync(
+                call.Part.Store, Resolve.Node(call.Current, request.NodeId).Name, request.EtcdVersion, call.Aborted);
             await call.AnswerAsync(await call.Part.Store.AddMemberAsync(request, call.Aborted), Default.StoreJoinResponse);
         }, Default.StoreJoinRequest, Default.StoreJoinResponse),
         new(Post, "/v1/tokens/role", Access.Read, "Internal: look up the role of a join token without using it", async call =>

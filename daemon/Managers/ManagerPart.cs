@@ -68,7 +68,6 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         Backups = new BackupSchedule(
             options, identity.Current.Membership.ClusterId, cancel => BackupAsync(null, cancel), time, loggers.CreateLogger<ManagerPart>());
         Compaction = new CompactionCheck(time);
-        EtcdVersions = new EtcdCompatibility(Store, _http);
         _handover = new StoreHandover(Store, () => Snapshot, () => StoreProblem is not null && OthersServe, time);
     }
 
@@ -88,8 +87,6 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     public BackupSchedule Backups { get; }
 
     public CompactionCheck Compaction { get; }
-
-    public EtcdCompatibility EtcdVersions { get; }
 
     /// <summary>Why this manager's own store does not work, even if it uses the others' meanwhile; null: it works.</summary>
     public string? StoreProblem => Store.Trouble.Length > 0 ? Store.Trouble
@@ -227,13 +224,13 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             return;
         var version = EtcdPreflightRoute.RequireAsync(node, _identity, cancel);
         await Task.WhenAll(CheckConversionAsync(cancel), version);
-        await EtcdVersions.RequireAsync(node.Name, await version, cancel);
+        await EtcdCompatibility.RequireAsync(Store, node.Name, await version, cancel);
     }
 
     private async Task CheckJoinAsync(JoinRequest request, CancellationToken cancel)
     {
         await CheckConversionAsync(cancel);
-        await EtcdVersions.RequireAsync(request.NodeName, request.EtcdVersion, cancel);
+        await EtcdCompatibility.RequireAsync(Store, request.NodeName, request.EtcdVersion, cancel);
     }
 
     /// <exception cref="RegistryException">The registry cannot be in etcd, which several managers need.</exception>
