@@ -37,6 +37,9 @@ internal static class DepartureRoutes
         var warning = FormerManager.Warning(node, call.Manager.Part?.Authorities ?? []);
         var written = await (call.Manager.Removal?.RunAsync(node, check => write(node.Id, check), call.Aborted) ?? write(node.Id, null));
         call.Warn(warning);
+        if (!call.Current.Nodes.ContainsKey(node.Id) && call.Current.Managers.Where(EarlierReleases.IsRunBy).ToList() is [_, ..] earlier)
+            call.Warn($"a manager of an earlier release keeps sending changes to {node.Name} while that is connected; " +
+                $"restart the daemon on {string.Join(", ", earlier.Select(manager => manager.Name))}");
         await call.AnswerAsync(written, Default.Node);
     }
 

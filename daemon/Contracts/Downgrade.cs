@@ -10,6 +10,8 @@ public static class EarlierReleases
     /// <summary>Oldest first.</summary>
     public static IReadOnlyList<string> All { get; } = [V01, V02, V03];
 
+    public static bool IsRunBy(Node node) => node.Version == "0.1.0";
+
     /// <summary>Whether one of <see cref="All"/> lacks what <paramref name="since"/> introduced; null stands for a later release.</summary>
     public static bool Lacks(string release, string? since) => !All.TakeWhile(one => one != release).Append(release).Contains(since);
 }

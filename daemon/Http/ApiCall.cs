@@ -100,9 +100,21 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
 
     private Task AnswerAsync<T>(T value, JsonTypeInfo<T> type, long revision, int status)
     {
+        // The path of a creation does not name the object.
+        if (status == StatusCodes.Status201Created && NameOf(value) is { } name)
+            Audit.Detail = $"name {name}";
         Context.Response.Headers[Protocol.RevisionHeader] = revision.ToString(CultureInfo.InvariantCulture);
         return WriteAsync(Context.Response, value, type, status);
     }
+
+    private static string? NameOf(object? value) => value switch
+    {
+        Network network => network.Name,
+        Service service => service.Name,
+        Endpoint endpoint => endpoint.Name,
+        FloatingVip vip => vip.Name,
+        _ => null,
+    };
 
     public static Task WriteAsync<T>(HttpResponse response, T value, JsonTypeInfo<T> type, int status)
     {

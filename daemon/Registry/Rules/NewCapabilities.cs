@@ -178,7 +178,7 @@ internal static class NewCapabilities
             UsedBy = [.. capability.UsedBy(snapshot)],
             Remedy = capability.Remedy,
         }).Where(obstacle => obstacle.UsedBy.Count > 0)],
-        EarlierNodes = snapshot.Nodes.Values.Where(node => node.Version == "0.1.0").OrderBy(node => node.Name, StringComparer.Ordinal)
+        EarlierNodes = snapshot.Nodes.Values.Where(EarlierReleases.IsRunBy).OrderBy(node => node.Name, StringComparer.Ordinal)
             .ToDictionary(node => node.Name, EarlierReleaseOf),
     };
 

@@ -122,6 +122,7 @@ public sealed class ManagerHandoverTests
         string Audit() => File.ReadAllText($"{manager.State}/audit.ndjson");
         Wait.Until("the restore is audited",
             () => Audit().Contains($"200 by local from local, user nobody (uid 65534) as root, file {backup}"), seen: Audit);
+        Assert.Contains(", name web\"", Audit());
     }
 
     [Fact]

@@ -22,6 +22,7 @@ public sealed class RebuildTests
         Whole();
         Assert.Single(
             Directory.GetDirectories($"{nodes[2].State}/previous-stores", Path.GetFileName(damaged), SearchOption.AllDirectories));
+        Assert.Contains($"the files of a store without a backup are in {nodes[2].State}/previous-stores/", Status(nodes[2]));
 
         ManagersCluster.KillManager(nodes[0]);
         Directory.Delete(Data(nodes[0]), recursive: true);
@@ -35,7 +36,7 @@ public sealed class RebuildTests
 
         nodes[1].Cli("node", "demote", "node3");
         Wait.Until("the worker has no store", () => Directory.GetDirectories(nodes[2].State, "etcd-*").Length == 0, Limit);
-        Assert.Contains($"the files of a store without a backup are in {nodes[2].State}/previous-stores/", Status(nodes[2]));
+        Assert.False(Directory.Exists($"{nodes[2].State}/previous-stores"));
 
         void Whole()
         {

@@ -57,6 +57,18 @@ public sealed class RevokedStreamTests
         Assert.Equal(HttpStatusCode.OK, (await http.GetAsync("/v1/nodes")).StatusCode);
     }
 
+    [Fact]
+    public async Task A_removal_names_the_managers_that_would_keep_the_stream_open()
+    {
+        await using var f = await ApiFixture.StartAsync();
+        (await f.JoinAsync("worker", 2)).Dispose();
+        await f.Registry.Nodes.RegisterAsync(Registry.RegistryFixture.Node(3) with { Role = NodeRole.Manager, Version = "0.1.0" });
+
+        using var response = await f.Local.DeleteAsync("/v1/nodes/worker?force=true");
+
+        Assert.Contains("restart the daemon on n3", Assert.Single(response.Headers.Warning).Text);
+    }
+
     [Theory]
     [InlineData(NodeRole.Manager, 0, true)]
     [InlineData(NodeRole.Worker, 60, true)]
