@@ -39,6 +39,7 @@ internal static class ClusterCommands
             Description = "List the features in use that an earlier release does not support. This option is required.",
         };
         var to = Inputs.Word("--to", "Release to check for. Default: every earlier release.", [.. EarlierReleases.All]);
+        to.Description += ".";
         var command = new CliCommand("downgrade",
             "Check whether the cluster can be downgraded to an earlier release. Exits with code 1 if a feature in use prevents the " +
                 "downgrade.", "cluster downgrade --check", $"cluster downgrade --check --to {EarlierReleases.All[^1]}") { check, to };
