@@ -1,3 +1,5 @@
+using OverlayNet.Kernel.Loops;
+
 namespace OverlayNet.Daemon.Http;
 
 /// <summary>Ends a long-running response when its caller disconnects or loses its access, or when the daemon stops.</summary>
@@ -12,7 +14,7 @@ internal sealed class StreamLifetime : IDisposable
         _source = CancellationTokenSource.CreateLinkedTokenSource(
             call.Aborted, call.Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         if (call.Caller.NodeId is not null)
-            _accessCheck = call.Services.Time.CreateTimer(_ => EndIfRevoked(call), null, AccessCheckInterval, AccessCheckInterval);
+            _accessCheck = Supervisor.Timer("stream access", () => EndIfRevoked(call), AccessCheckInterval, call.Services.Time);
     }
 
     public CancellationToken Token => _source.Token;
