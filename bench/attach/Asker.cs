@@ -2,8 +2,8 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.Bench.Attach;
 

@@ -1,5 +1,5 @@
 using OverlayNet.Bench.Attach;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 // Arguments: the name of an earlier release, the directory of its programs, then the options.
 var block = args.Contains("--quick") ? 5 : 50;

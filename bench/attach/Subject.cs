@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.Bench.Attach;
 

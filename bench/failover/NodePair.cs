@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Net;
-using OverlayNet.ClusterTests.FloatingVip;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
 
 namespace OverlayNet.Bench.Failover;
 

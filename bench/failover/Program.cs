@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using OverlayNet.Bench.Failover;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 // Both programs on the same two nodes of the same cluster, by turns; nobody but the judge's clock at the switch decides.
 var rounds = args.Contains("--quick") ? 3 : 9;

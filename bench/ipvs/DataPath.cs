@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
-using OverlayNet.GuestTests.Vip;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers.Ipvs;
 
@@ -40,9 +40,9 @@ internal static class DataPath
         director.Sysctl("net.bridge.bridge-nf-call-iptables=0", "net.ipv4.vs.conntrack=1", "net.ipv4.conf.all.accept_local=1",
             "net.ipv4.conf.all.send_redirects=0");
         director.Ip($"addr add {nat.Vip}/32 dev br0");
-        director.Exec("ipvsadm", "-A", "-t", $"{nat.Vip}:80", "-s", "wrr");
-        director.Exec("ipvsadm", "-a", "-t", $"{nat.Vip}:80", "-r", $"{nat.Server.Address}:{Port}", "-m");
-        director.Exec("nft", $"table ip nat {{ chain post {{ type nat hook postrouting priority 100; ip " +
+        director.Run("ipvsadm", "-A", "-t", $"{nat.Vip}:80", "-s", "wrr");
+        director.Run("ipvsadm", "-a", "-t", $"{nat.Vip}:80", "-r", $"{nat.Server.Address}:{Port}", "-m");
+        director.Run("nft", $"table ip nat {{ chain post {{ type nat hook postrouting priority 100; ip " +
             $"daddr {nat.Server.Address} oifname n0 masquerade; }}; }}");
 
         (string Name, LabTask Client, IPEndPoint Target)[] paths =

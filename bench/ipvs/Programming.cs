@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Net;
 using System.Text;
-using OverlayNet.GuestTests;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.TestHarness;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers.Ipvs;
 
@@ -36,12 +36,12 @@ internal static class Programming
             }
             Keep(batch, Time(() => Check(table.Batch(changes))));
             Keep(oneBatch, Time(() => table.Apply(IpvsChange.Set(Key(0), Server(0, 1 + round)))));
-            netns.Exec("ipvsadm", "-C");
-            Keep(ipvsadm, Time(() => netns.ExecWithInput(rules, "ipvsadm", "-R")));
+            netns.Run("ipvsadm", "-C");
+            Keep(ipvsadm, Time(() => netns.RunWithInput(rules, "ipvsadm", "-R")));
             Keep(oneTool,
-                Time(() => netns.Exec("ipvsadm", "-e", "-t", new IPEndPoint(Vip(0), 80).ToString(), "-r", "10.42.0.10:80", "-g", "-w",
+                Time(() => netns.Run("ipvsadm", "-e", "-t", new IPEndPoint(Vip(0), 80).ToString(), "-r", "10.42.0.10:80", "-g", "-w",
                     "3")));
-            netns.Exec("ipvsadm", "-C");
+            netns.Run("ipvsadm", "-C");
             var balancer = new IpvsBalancer(TimeProvider.System);
             Keep(apply, Time(() => Check(balancer, config)));
             Keep(again, Time(() => Check(balancer, config)));

@@ -4,7 +4,7 @@ using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Bench.Runtimes;
 using OverlayNet.Kernel;
-using OverlayNet.RuntimeTests.Docker;
+using OverlayNet.TestHarness.Runtimes;
 
 var runs = args.Contains("--quick") ? 5 : 30;
 var rows = new Rows();

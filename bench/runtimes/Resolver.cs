@@ -3,7 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using OverlayNet.Kernel;
-using OverlayNet.RuntimeTests.Docker;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.Bench.Runtimes;
 

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.GuestTests;
 
@@ -101,13 +102,13 @@ public sealed class IpvsFamilyTests : IDisposable
             "-a -f 77 -r 10.1.0.3:0 -i -w 2 --tun-type ipip",
             "-A -f 78 -6 -s sh -p 90 -M 64",
             "-a -f 78 -6 -r [fd00:1::2]:0 -g -w 1"), Saved());
-        Assert.Matches(@"10\.1\.0\.1:53 +100 +50 +0 +0", _netns.Exec("ipvsadm", "-Ln", "--thresholds"));
+        Assert.Matches(@"10\.1\.0\.1:53 +100 +50 +0 +0", _netns.Run("ipvsadm", "-Ln", "--thresholds"));
     }
 
     [Fact]
     public void We_read_what_ipvsadm_wrote()
     {
-        _netns.ExecWithInput($"""
+        _netns.RunWithInput($"""
             -A -t {Vip4}:80 -s sed -p 120 -M 255.255.0.0
             -a -t {Vip4}:80 -r 10.1.0.1:8080 -m -w 5 -x 9 -y 4
             -A -u [{Vip6}]:53 -s nq
@@ -192,7 +193,7 @@ public sealed class IpvsFamilyTests : IDisposable
         _ipvs.SetTimeouts(new IpvsTimeouts(TimeSpan.FromSeconds(700), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(30)));
         _ipvs.SetTimeouts(new IpvsTimeouts(TimeSpan.Zero, TimeSpan.FromSeconds(15), TimeSpan.Zero));
         Assert.Equal(new IpvsTimeouts(TimeSpan.FromSeconds(700), TimeSpan.FromSeconds(15), TimeSpan.FromSeconds(30)), _ipvs.Timeouts());
-        Assert.Contains("Timeout (tcp tcpfin udp): 700 15 30", _netns.Exec("ipvsadm", "-Ln", "--timeout"));
+        Assert.Contains("Timeout (tcp tcpfin udp): 700 15 30", _netns.Run("ipvsadm", "-Ln", "--timeout"));
     }
 
     [Fact]
@@ -209,8 +210,8 @@ public sealed class IpvsFamilyTests : IDisposable
     [Fact]
     public void Counters_count_and_can_be_zeroed()
     {
-        _netns.Exec("ip", "addr", "add", $"{Vip4}/32", "dev", "lo");
-        _netns.Exec("ip", "addr", "add", "10.1.0.1/32", "dev", "lo");
+        _netns.Run("ip", "addr", "add", $"{Vip4}/32", "dev", "lo");
+        _netns.Run("ip", "addr", "add", "10.1.0.1/32", "dev", "lo");
         var key = IpvsServiceKey.Of(6, Vip4, 80);
         _ipvs.Apply(IpvsChange.Add(new IpvsService { Key = key, Scheduler = "rr" }));
         _ipvs.Apply(IpvsChange.Add(key, Server("10.1.0.1", 8080, 1) with { Forwarding = IpvsForwarding.Masquerade }));
@@ -238,6 +239,6 @@ public sealed class IpvsFamilyTests : IDisposable
 
     private static string[] Lines(params string[] lines) => [.. lines.Order(StringComparer.Ordinal)];
 
-    private string[] Saved() => Lines(_netns.Exec("ipvsadm", "-Sn")
+    private string[] Saved() => Lines(_netns.Run("ipvsadm", "-Sn")
         .Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Trim()).ToArray());
 }

@@ -1,10 +1,9 @@
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Overlay;
 using OverlayNet.GuestTests.Framework;
 using OverlayNet.Kernel.WireGuard;
 using OverlayNet.Overlay;
+using OverlayNet.TestHarness;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers;
 using OverlayNet.Vip.Balancers.Ipvs;

@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Dns;
 using OverlayNet.GuestTests.Framework;
+using OverlayNet.TestHarness.KernelDns;
 
 namespace OverlayNet.GuestTests;
 

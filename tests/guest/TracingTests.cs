@@ -1,6 +1,7 @@
 using OverlayNet.GuestTests.Framework;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Kernel.Tracing;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.GuestTests;
 
@@ -15,13 +16,13 @@ public sealed class TracingTests
     public void The_kernel_names_the_rule_and_the_reason_of_a_drop()
     {
         using var host = new TestNamespace();
-        host.Exec("nft", "add table inet site { chain guard { type filter hook input priority 0; udp dport 7000 drop; }; }");
+        host.Run("nft", "add table inet site { chain guard { type filter hook input priority 0; udp dport 7000 drop; }; }");
         using var netns = host.Open();
         PacketPattern[] patterns = [new(Udp, PacketPattern.Field16(2, 7000)), new(Udp, PacketPattern.Field16(2, 7001))];
         using var drops = new DropMonitor(patterns);
         using var tracer = new NfTracer(netns, patterns, TimeProvider.System.GetUtcNow());
 
-        host.Exec("bash", "-c", "echo >/dev/udp/127.0.0.1/7000; echo >/dev/udp/::1/7001; echo >/dev/udp/127.0.0.1/7002");
+        host.Run("bash", "-c", "echo >/dev/udp/127.0.0.1/7000; echo >/dev/udp/::1/7001; echo >/dev/udp/127.0.0.1/7002");
 
         var steps = tracer.Finish();
         var dropped = Assert.Single(steps[0], step => step.Event.Verdict == NfVerdictCode.Drop);

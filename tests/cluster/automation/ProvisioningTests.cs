@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
-using static OverlayNet.ClusterTests.Managers.Recovery;
+using OverlayNet.TestHarness;
+using static OverlayNet.TestHarness.Managers.Recovery;
 
 namespace OverlayNet.ClusterTests.Automation;
 

@@ -1,4 +1,4 @@
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 using static OverlayNet.ClusterTests.Automation.ProvisioningTests;
 
 namespace OverlayNet.ClusterTests.Automation;

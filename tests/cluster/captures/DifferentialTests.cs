@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 using Xunit.Abstractions;
-using static OverlayNet.ClusterTests.Captures.CaptureBed;
+using static OverlayNet.TestHarness.CaptureBed;
 
 namespace OverlayNet.ClusterTests.Captures;
 

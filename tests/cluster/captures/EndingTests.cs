@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
-using static OverlayNet.ClusterTests.Captures.CaptureBed;
+using OverlayNet.TestHarness;
+using static OverlayNet.TestHarness.CaptureBed;
 
 namespace OverlayNet.ClusterTests.Captures;
 

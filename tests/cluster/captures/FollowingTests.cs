@@ -1,6 +1,6 @@
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Tunnel;
-using static OverlayNet.ClusterTests.Captures.CaptureBed;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Tunnels;
+using static OverlayNet.TestHarness.CaptureBed;
 
 namespace OverlayNet.ClusterTests.Captures;
 

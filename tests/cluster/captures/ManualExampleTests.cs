@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Captures;
 

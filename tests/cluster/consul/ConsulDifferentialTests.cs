@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Consul;
 

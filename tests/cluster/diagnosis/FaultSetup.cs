@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Readable;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Diagnosis;
 

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Diagnosis;
 

@@ -4,11 +4,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Kernel;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Dns;

@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Dns;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Dns;
 

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 using static OverlayNet.ClusterTests.Dns.OfficeCluster;
 
 namespace OverlayNet.ClusterTests.Dns;

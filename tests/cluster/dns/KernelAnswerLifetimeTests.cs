@@ -1,9 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
-using OverlayNet.ClusterTests.Kernel;
 using OverlayNet.Dns;
 using OverlayNet.Dns.InKernel;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.KernelDns;
 
 namespace OverlayNet.ClusterTests.Dns;
 

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
-using OverlayNet.ClusterTests.Kernel;
 using OverlayNet.Dns.InKernel;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.KernelDns;
 
 namespace OverlayNet.ClusterTests.Dns;
 

@@ -4,8 +4,8 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Dns;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Dns;
 

@@ -1,5 +1,5 @@
 using System.Net;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Dns;
 

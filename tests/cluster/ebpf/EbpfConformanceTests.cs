@@ -1,4 +1,4 @@
-using OverlayNet.ClusterTests.Vip;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers;
 using OverlayNet.Vip.Balancers.Ebpf;

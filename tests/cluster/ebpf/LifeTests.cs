@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Kernel.Bpf;
+using OverlayNet.TestHarness;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers.Ebpf;
 
@@ -98,7 +99,7 @@ public sealed class LifeTests : IDisposable
 
         _world.Apply(_world.Network(0));
         _world.Apply();
-        Harness.Wait.Until("the program is unloaded", () => Record.Exception(() => BpfProgram.Open(program).Dispose()) is not null);
+        Wait.Until("the program is unloaded", () => Record.Exception(() => BpfProgram.Open(program).Dispose()) is not null);
     }
 
     [Fact]

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using OverlayNet.ClusterTests.Kernel;
+using OverlayNet.TestHarness;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers;
 using OverlayNet.Vip.Balancers.Ebpf;

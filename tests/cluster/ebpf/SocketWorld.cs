@@ -2,9 +2,9 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using OverlayNet.ClusterTests.Kernel;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Bpf;
+using OverlayNet.TestHarness;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers.Ebpf;
 

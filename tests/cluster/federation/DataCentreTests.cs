@@ -1,6 +1,5 @@
-using OverlayNet.ClusterTests.Firewall;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Tunnel;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Tunnels;
 
 namespace OverlayNet.ClusterTests.Federation;
 

@@ -1,42 +1,23 @@
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Tunnel;
-using static OverlayNet.ClusterTests.Managers.Recovery;
+using OverlayNet.TestHarness.Tunnels;
+using static OverlayNet.TestHarness.Managers.Recovery;
 
 namespace OverlayNet.ClusterTests.Federation;
 
 /// <summary>Routine operations while the traffic between two clusters passes through gateways.</summary>
 public sealed class GatewayTests
 {
-    private const string NoneLost = @"sent \d\d+ lost 0\b";
-
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Rotating_the_keys_of_gateways_and_of_the_nodes_behind_them_loses_no_datagram(bool onBothSides)
-    {
-        using var sites = new Sites(onBothSides ? 2 : 1, 2);
-        var (home, other) = (sites[1], sites[2]);
-        var vip = UseGateways(sites);
-        var sender = home.Client.Start(Eavesdropper.Datagrams, "send", vip).Says("running");
-
-        home.Manager.Cli("tunnel", "rotate", "--all", "--detach");
-        Assert.Contains("number 2 is in use", other.Manager.Cli("tunnel", "rotate", "--all").Output, StringComparison.Ordinal);
-
-        foreach (var node in sites.Cluster.Nodes)
-            Wait.Until($"{node.Name} has finished", () => node.CliJson("tunnel", "ls") is var own && (int)own["generation"]! == 2
-                && own["rotation"] is null, Limit, () => Status(node));
-        Array.ForEach([home, other], site => Converge(site.Manager, site.Nodes));
-        Assert.Matches(NoneLost, sender.End());
-        home.UntilWay(other, "gateway");
-        Assert.Matches(@"peers connected, [12] reached through a gateway", Status(home.Manager));
-    }
+    public void Rotating_the_keys_of_gateways_and_of_the_nodes_behind_them_loses_no_datagram(bool onBothSides) =>
+        Gateways.RotateKeysWithoutLoss(onBothSides);
 
     [Fact]
     public void A_restart_behind_a_gateway_loses_no_datagram()
     {
         using var sites = new Sites(1, 2);
         var (home, other) = (sites[1], sites[2]);
-        var vip = UseGateways(sites);
+        var vip = Gateways.Use(sites);
         var sender = home.Client.Start(Eavesdropper.Datagrams, "send", vip).Says("running");
 
         home.Manager.Kill();
@@ -44,27 +25,6 @@ public sealed class GatewayTests
 
         Converge(home.Manager, home.Nodes);
         home.UntilWay(other, "gateway");
-        Assert.Matches(NoneLost, sender.End());
-    }
-
-    /// <summary>In each site, the node without the client or server is the gateway. Only neighbours on that path exchange UDP.</summary>
-    /// <returns>The VIP of the import.</returns>
-    internal static string UseGateways(Sites sites)
-    {
-        var (home, other) = (sites[1], sites[2]);
-        Sites.Cut(home.Nodes, [other.Server.Node], "meta l4proto udp");
-        Sites.Cut(home.Nodes.SkipLast(1), [other.Manager], "meta l4proto udp");
-        // A key rotation would wait three minutes for the sessions from before the cut to end.
-        foreach (var node in new[] { home.Manager, other.Server.Node })
-            EncryptedCluster.DeleteDevices(node);
-        // Gateways come after the outage. A route that answered before it could be chosen first and withdrawn later.
-        Sites.UntilRoutes([home.Manager], other.Server.Node, "none");
-        foreach (var (site, gateway) in new[] { (home, home.Nodes[^1]), (other, other.Manager) }.Where(one => one.Item1.Nodes.Count > 1))
-            site.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", gateway.Name);
-        Sites.UntilRoutes(home.Nodes, other.Server.Node, "gateway");
-        Sites.UntilRoutes([other.Server.Node], home.Manager, "gateway");
-        var vip = home.Client.Exec("dig", "+short", "web-dc2").Text;
-        Eavesdropper.UntilEcho(home.Client, vip);
-        return vip;
+        Assert.Matches(Gateways.NoneLost, sender.End());
     }
 }

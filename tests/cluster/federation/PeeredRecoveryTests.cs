@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Tunnel;
-using static OverlayNet.ClusterTests.Managers.Recovery;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Tunnels;
+using static OverlayNet.TestHarness.Managers.Recovery;
 
 namespace OverlayNet.ClusterTests.Federation;
 

@@ -1,7 +1,6 @@
-using OverlayNet.ClusterTests.Firewall;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Tunnel;
-using static OverlayNet.ClusterTests.Managers.Recovery;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Tunnels;
+using static OverlayNet.TestHarness.Managers.Recovery;
 
 namespace OverlayNet.ClusterTests.Federation;
 

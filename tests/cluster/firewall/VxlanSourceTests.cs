@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
-using static OverlayNet.ClusterTests.Firewall.Hosts;
+using OverlayNet.TestHarness;
+using static OverlayNet.TestHarness.Hosts;
 
 namespace OverlayNet.ClusterTests.Firewall;
 

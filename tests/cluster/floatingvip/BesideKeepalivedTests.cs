@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Vrrp;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 

@@ -2,7 +2,8 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

@@ -2,10 +2,11 @@ using System.Globalization;
 using System.Net;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
+using OverlayNet.TestHarness.Managers;
 using Stopwatch = System.Diagnostics.Stopwatch;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

@@ -1,9 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Vip;
-using OverlayNet.ClusterTests.Vrrp;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

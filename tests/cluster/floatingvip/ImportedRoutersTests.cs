@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Vrrp;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

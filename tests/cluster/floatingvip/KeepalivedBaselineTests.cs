@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Net;
-using OverlayNet.ClusterTests.Vrrp;
+using OverlayNet.TestHarness.Failover;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 using Xunit.Abstractions;
 using static OverlayNet.ClusterTests.FloatingVip.KeepalivedScenario;
 

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Net;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Managers;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
+using OverlayNet.TestHarness.Managers;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

@@ -1,6 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Vip;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 

@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 using static OverlayNet.ClusterTests.FloatingVip.VipBed;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

@@ -1,5 +1,6 @@
 using System.Net;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
 using static OverlayNet.ClusterTests.FloatingVip.VipBed;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

@@ -1,4 +1,4 @@
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 using static OverlayNet.ClusterTests.FloatingVip.VipBed;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

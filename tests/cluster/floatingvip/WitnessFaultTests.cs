@@ -1,6 +1,7 @@
 using System.Globalization;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Managers;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

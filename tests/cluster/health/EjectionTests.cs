@@ -1,4 +1,4 @@
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Health;

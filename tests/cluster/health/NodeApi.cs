@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Health;
 

@@ -1,5 +1,6 @@
 using System.Net.NetworkInformation;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Kernel;
 

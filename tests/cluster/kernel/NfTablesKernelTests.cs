@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text.Json;
-using OverlayNet.ClusterTests.Vip;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Kernel;
 

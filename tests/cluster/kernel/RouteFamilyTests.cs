@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Kernel;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.MainJob;
 
@@ -95,7 +95,7 @@ public sealed class BadInputTests(WebCluster web)
     public void Malformed_json_is_a_400_with_a_code_and_a_remedy(string body)
     {
         var node = web.Cluster.Nodes[0];
-        var answer = Harness.Commands.Run("curl", "-s", "-m", "5", "--unix-socket", node.Socket, "-X", "POST", "-d", body, "-w",
+        var answer = TestHarness.Commands.Run("curl", "-s", "-m", "5", "--unix-socket", node.Socket, "-X", "POST", "-d", body, "-w",
             "\n%{http_code}", "http://localhost/v1/networks");
 
         Assert.Equal("400", answer.Lines[^1]);

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.MainJob;
 
@@ -47,7 +47,7 @@ public sealed partial class ExampleTests
         void Type(string example)
         {
             // What goes on until somebody ends it is ended as by Ctrl-C.
-            var result = Harness.Commands.Run(
+            var result = TestHarness.Commands.Run(
                 "env", "--chdir", directory, $"PATH={directory}:{Environment.GetEnvironmentVariable("PATH")}",
                 $"OVERLAYNET_SOCKET={node.Socket}",
                 "timeout", "--signal=INT", "--kill-after=30", "5", "ip", "netns", "exec", node.Netns, "bash", "-c", example);

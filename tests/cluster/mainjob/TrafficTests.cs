@@ -1,3 +1,5 @@
+using OverlayNet.TestHarness;
+
 namespace OverlayNet.ClusterTests.MainJob;
 
 /// <summary>What reaches the backends, and what is on the wire for it.</summary>
@@ -47,9 +49,9 @@ public sealed class TrafficTests(WebCluster web)
     [Fact]
     public void Containers_reach_the_outside_and_are_not_seen_there_by_their_own_address()
     {
-        using var server = Harness.BackgroundProcess.In(web.Cluster.Outside, Harness.Tree.Library("echo_server.py"), "outside", "80",
-            Harness.Cluster.OutsideAddress, "2001:db8:51::1");
-        Harness.Wait.Until("the outside server answers",
+        using var server = BackgroundProcess.In(web.Cluster.Outside, Tree.Library("echo_server.py"), "outside", "80",
+            Cluster.OutsideAddress, "2001:db8:51::1");
+        Wait.Until("the outside server answers",
             () => web.Clients[0].Exec("curl", "-s", "-m", "2", "http://outside.example/").Code == 0);
 
         Assert.Equal($"outside {web.Cluster.Nodes[0].Address}", web.Clients[0].Exec("curl", "-s", "http://outside.example/").Text);
@@ -63,7 +65,7 @@ public sealed class TrafficTests(WebCluster web)
         node.Cli("service", "create", "--network", WebCluster.Network, "--port", "80", "empty");
         try
         {
-            Harness.Wait.Until("the name is known", () => web.Clients[1].Exec("dig", "+short", "empty").Text.Length > 0);
+            Wait.Until("the name is known", () => web.Clients[1].Exec("dig", "+short", "empty").Text.Length > 0);
             // 7: connection refused, or unreachable; 28 would be a time-out.
             Assert.Equal(7, web.Clients[1].Exec("curl", "-4", "-s", "-m", "3", "http://empty/").Code);
             Assert.Equal(7, web.Clients[1].Exec("curl", "-6", "-s", "-m", "3", "http://empty/").Code);

@@ -4,6 +4,7 @@ using System.Globalization;
 using System.Text;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Managers;
 
@@ -75,7 +76,7 @@ public sealed class EtcdFaultTests
         await stop.CancelAsync();
         await Task.WhenAll(clients);
         var last = await LastAsync(creator);
-        Harness.Wait.Until("the watch has reached the last revision", () => watched.LastOrDefault()?.Revision >= last,
+        Wait.Until("the watch has reached the last revision", () => watched.LastOrDefault()?.Revision >= last,
             TimeSpan.FromSeconds(30));
         await endWatch.CancelAsync();
         await watching;

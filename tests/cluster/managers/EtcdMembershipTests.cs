@@ -1,8 +1,8 @@
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Registry.Store.Etcd.Wire;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Managers;
 

@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Daemon.Registry.Store.Etcd;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Managers;
 

@@ -1,6 +1,7 @@
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
-using OverlayNet.UnitTests.Daemon.Registry.Store;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.ClusterTests.Managers;
 
@@ -72,7 +73,7 @@ public sealed class EtcdStoreTests(OneEtcd one) : IClassFixture<OneEtcd>
         await using var old = await EtcdStore.CreateAsync(one.Etcd.Options(), new StoreIdentity("c", 1), [], prefix);
         Assert.Equal(CommitOutcome.OtherIncarnation, (await old.CommitAsync(Put("a", "1") with { Incarnation = 2 })).Outcome);
         Assert.Equal(CommitOutcome.Committed, (await old.CommitAsync(Put("a", "1") with { Incarnation = 1 })).Outcome);
-        Harness.Commands.Run("etcdctl", "--endpoints", one.Etcd.Url(0).ToString(), "put", prefix + "identity",
+        Commands.Run("etcdctl", "--endpoints", one.Etcd.Url(0).ToString(), "put", prefix + "identity",
             """{"clusterId":"c","incarnation":2}""").Succeeded();
         Assert.Equal(CommitOutcome.OtherIncarnation, (await old.CommitAsync(Put("a", "2"))).Outcome);
         await using var now = await EtcdStore.OpenAsync(one.Etcd.Options(), prefix);

@@ -1,5 +1,6 @@
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Vrrp;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
+using OverlayNet.TestHarness.Managers;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Managers;

@@ -1,5 +1,6 @@
 using System.Net;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.ClusterTests.Managers;
 

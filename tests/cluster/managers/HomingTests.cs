@@ -2,10 +2,11 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.ClusterTests.Managers;
 

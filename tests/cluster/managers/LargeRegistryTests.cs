@@ -2,9 +2,10 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.ClusterTests.Managers;
 

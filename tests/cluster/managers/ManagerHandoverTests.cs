@@ -1,5 +1,6 @@
-using OverlayNet.ClusterTests.Harness;
-using static OverlayNet.ClusterTests.Managers.Recovery;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
+using static OverlayNet.TestHarness.Managers.Recovery;
 
 namespace OverlayNet.ClusterTests.Managers;
 

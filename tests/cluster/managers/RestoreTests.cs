@@ -1,7 +1,8 @@
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Tunnel;
-using static OverlayNet.ClusterTests.Managers.Recovery;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
+using OverlayNet.TestHarness.Tunnels;
+using static OverlayNet.TestHarness.Managers.Recovery;
 
 namespace OverlayNet.ClusterTests.Managers;
 

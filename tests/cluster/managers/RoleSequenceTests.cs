@@ -1,7 +1,8 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Managers;

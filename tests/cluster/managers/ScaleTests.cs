@@ -8,8 +8,9 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.ClusterTests.Managers;
 

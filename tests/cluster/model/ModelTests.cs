@@ -1,4 +1,4 @@
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Model;
@@ -65,7 +65,7 @@ public sealed class ModelTests(ITestOutputHelper output)
 
     private string Run(TimeSpan timeout, params string[] arguments)
     {
-        var printed = Commands.Run(timeout, Path.Combine(Tests, "model", "run"), arguments).Succeeded().Output;
+        var printed = ModelProgram.Run(timeout, arguments).Succeeded().Output;
         output.WriteLine(printed);
         return printed;
     }

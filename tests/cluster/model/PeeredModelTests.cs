@@ -1,4 +1,4 @@
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Model;
@@ -6,15 +6,12 @@ namespace OverlayNet.ClusterTests.Model;
 /// <summary>Runs the model-based test of two peered clusters; see docs/internals/model-test.md.</summary>
 public sealed class PeeredModelTests(ITestOutputHelper output)
 {
-    public static CommandResult Run(TimeSpan timeout, params string[] arguments) =>
-        Commands.Run(timeout, Path.Combine(Tree.Root, "tests", "model", "run-peered"), arguments);
-
     [Theory]
     [InlineData("1")]
     [InlineData("2")]
     public void Two_clusters_leak_nothing_and_reach_no_wrong_service(string seed)
     {
-        var printed = Run(TimeSpan.FromMinutes(15), "--seed", seed, "--steps", "50").Succeeded().Output;
+        var printed = ModelProgram.RunPeered(TimeSpan.FromMinutes(15), "--seed", seed, "--steps", "50").Succeeded().Output;
 
         output.WriteLine(printed);
         Assert.Matches(@"[1-9]\d* encrypted, [1-9]\d* public, 0 readable, 0 missed; probes: [1-9]\d* answers, 0 wrong", printed);
@@ -23,7 +20,7 @@ public sealed class PeeredModelTests(ITestOutputHelper output)
     [Fact]
     public void Without_the_guard_the_capture_reads_private_requests()
     {
-        var result = Run(TimeSpan.FromMinutes(15), "--seed", "1", "--steps", "30", "--remove-guard");
+        var result = ModelProgram.RunPeered(TimeSpan.FromMinutes(15), "--seed", "1", "--steps", "30", "--remove-guard");
 
         Assert.Equal(1, result.Code);
         Assert.Contains(" remove-guard ", result.Output, StringComparison.Ordinal);
@@ -33,5 +30,6 @@ public sealed class PeeredModelTests(ITestOutputHelper output)
     [Fact]
     [Trait("Category", "Soak")]
     public void Half_an_hour_on_a_new_seed_leaks_nothing_and_reaches_no_wrong_service() =>
-        output.WriteLine(Run(TimeSpan.FromMinutes(75), "--duration", "1800", "--min-count", "5", "--quiet").Succeeded().Output);
+        output.WriteLine(ModelProgram.RunPeered(TimeSpan.FromMinutes(75), "--duration", "1800", "--min-count", "5", "--quiet")
+            .Succeeded().Output);
 }

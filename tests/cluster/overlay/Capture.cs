@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using OverlayNet.ClusterTests.Kernel;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Overlay;
 

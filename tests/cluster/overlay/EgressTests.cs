@@ -1,5 +1,5 @@
 using System.Net;
-using OverlayNet.ClusterTests.Kernel;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Overlay;
 
@@ -20,13 +20,13 @@ public sealed class EgressTests
             new TestNetwork("back", 5102) { Subnet = 2, Internal = true }.With(host, b, 12));
         using (var capture = new Capture(underlay.Switch, "br0", "icmp or icmp6"))
         {
-            Cluster.AssertPing(a, Outside4);
-            Cluster.AssertPing(a, Outside6);
+            Overlays.AssertPing(a, Outside4);
+            Overlays.AssertPing(a, Outside6);
             capture.WaitFor("198.51.100.1 > 198.51.100.254: ICMP echo request");
             capture.WaitFor("2001:db8:99::1 > 2001:db8:99::fe: ICMP6, echo request");
         }
-        Assert.False(Cluster.Ping(b, Outside4, "-c1 -W1"));
-        Assert.False(Cluster.Ping(b, Outside6, "-c1 -W1"));
+        Assert.False(Overlays.Ping(b, Outside4, "-c1 -W1"));
+        Assert.False(Overlays.Ping(b, Outside6, "-c1 -W1"));
         Assert.True(host.Apply().InSync);
         // VXLAN is not tracked.
         var rules = Shell.Run($"ip netns exec {host.Name} nft list table inet overlaynet-{host.Config.NodeShortId}");
@@ -34,17 +34,17 @@ public sealed class EgressTests
         // Somebody deletes the tables.
         Shell.Run($"ip netns exec {host.Name} nft delete table inet overlaynet-{host.Config.NodeShortId}");
         Shell.Run($"ip netns exec {host.Netns("web")} nft flush ruleset");
-        Assert.False(Cluster.Ping(a, Outside4, "-c1 -W1"));
+        Assert.False(Overlays.Ping(a, Outside4, "-c1 -W1"));
         // The host's table, and the network's egress rules and address filter.
         Assert.Equal(3, host.Apply().Changes.Count);
-        Cluster.AssertPing(a, Outside4);
-        Cluster.AssertPing(a, Outside6);
+        Overlays.AssertPing(a, Outside4);
+        Overlays.AssertPing(a, Outside6);
         // The network becomes internal, and comes back.
         underlay.Apply(new TestNetwork("web", 5101) { Internal = true }.With(host, a, 11));
         Assert.Empty(Shell.Json($"ip -n {a} -j route show default"));
         Assert.DoesNotContain("oe", Shell.Run($"ip -n {host.Name} -br link"), StringComparison.Ordinal);
         underlay.Apply(new TestNetwork("web", 5101).With(host, a, 11));
-        Cluster.AssertPing(a, Outside4);
+        Overlays.AssertPing(a, Outside4);
         underlay.Apply();
         Assert.DoesNotContain("overlaynet", Shell.Run($"ip netns exec {host.Name} nft list ruleset"), StringComparison.Ordinal);
     }
@@ -63,13 +63,13 @@ public sealed class EgressTests
         Assert.Equal(2, insideOfDb.Count);
         using var capture = new Capture(host.Netns("db"), "up0", "icmp or icmp6");
         foreach (var address in outside.Concat(insideOfDb))
-            Assert.False(Cluster.Ping(a, address, "-c1 -W1"), $"{address} answers");
-        Assert.False(Cluster.Ping(a, db.Address4(12), "-c1 -W1"));
-        Assert.False(Cluster.Ping(a, db.Address6(12), "-c1 -W1"));
+            Assert.False(Overlays.Ping(a, address, "-c1 -W1"), $"{address} answers");
+        Assert.False(Overlays.Ping(a, db.Address4(12), "-c1 -W1"));
+        Assert.False(Overlays.Ping(a, db.Address6(12), "-c1 -W1"));
         Assert.DoesNotContain(capture.Lines, line => line.Contains("echo", StringComparison.Ordinal));
         // Also when somebody gives the host a route to the network.
         Shell.Run($"ip -n {host.Name} route add 10.96.2.0/24 via {insideOfDb.Single(address => address.GetAddressBytes().Length == 4)}");
-        Assert.False(Cluster.Ping(a, db.Address4(12), "-c1 -W1"));
+        Assert.False(Overlays.Ping(a, db.Address4(12), "-c1 -W1"));
     }
 
     [Theory]
@@ -94,11 +94,11 @@ public sealed class EgressTests
             Shell.Run($"ip netns exec {host.Name} {tool} -A DOCKER-USER -j RETURN");
             Shell.Run($"ip netns exec {host.Name} {tool} -I FORWARD -j DOCKER-USER");
         }
-        Assert.False(Cluster.Ping(a, Outside4, "-c1 -W1"));
-        Assert.False(Cluster.Ping(a, Outside6, "-c1 -W1"));
+        Assert.False(Overlays.Ping(a, Outside4, "-c1 -W1"));
+        Assert.False(Overlays.Ping(a, Outside6, "-c1 -W1"));
         host.Apply();
-        Cluster.AssertPing(a, Outside4);
-        Cluster.AssertPing(a, Outside6);
+        Overlays.AssertPing(a, Outside4);
+        Overlays.AssertPing(a, Outside6);
         Assert.True(host.Apply().InSync);
         // The tool that owns the table still understands it.
         foreach (var tool in new[] { iptables, ip6tables })
@@ -109,7 +109,7 @@ public sealed class EgressTests
             Shell.Run($"ip netns exec {host.Name} {tool} -F {chain}");
         }
         Assert.Equal(2, host.Apply().Changes.Count);
-        Cluster.AssertPing(a, Outside4);
+        Overlays.AssertPing(a, Outside4);
         underlay.Apply();
         foreach (var tool in new[] { iptables, ip6tables })
             Assert.DoesNotContain("oe", Shell.Run($"ip netns exec {host.Name} {tool} -S {chain}"), StringComparison.Ordinal);
@@ -123,14 +123,14 @@ public sealed class EgressTests
         var host = underlay.Hosts[0];
         var (web, db) = (new TestNetwork("web", 5106).With(host, a, 11), new TestNetwork("db", 5107) { Subnet = 2 }.With(host, b, 12));
         underlay.Apply(web, db);
-        Cluster.AssertPing(a, Outside4);
-        Cluster.AssertPing(b, Outside6);
+        Overlays.AssertPing(a, Outside4);
+        Overlays.AssertPing(b, Outside6);
         var before = Shell.Run($"ip -n {host.Netns("db")} -br addr show up0").Split("fe80")[0];
         underlay.Apply(db);
         Assert.Equal(before, Shell.Run($"ip -n {host.Netns("db")} -br addr show up0").Split("fe80")[0]);
         underlay.Apply(web, db);
         Assert.True(host.Apply().InSync);
-        Cluster.AssertPing(a, Outside6);
+        Overlays.AssertPing(a, Outside6);
     }
 
     private static List<IPAddress> Transits(string netns, string prefix) =>

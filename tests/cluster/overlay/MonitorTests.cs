@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using OverlayNet.ClusterTests.Kernel;
 using OverlayNet.Kernel;
 using OverlayNet.Overlay;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Overlay;
 
@@ -100,7 +100,7 @@ public sealed class MonitorTests : IDisposable
             Assert.NotEmpty(host.Apply().Changes);
             Assert.True(host.Apply().InSync, damage);
             _monitor.Watch(host.Config);
-            Cluster.AssertPing(a, network.Address4(12));
+            Overlays.AssertPing(a, network.Address4(12));
         }
     }
 

@@ -1,7 +1,7 @@
 using System.Net;
-using OverlayNet.ClusterTests.Kernel;
 using OverlayNet.Kernel;
 using OverlayNet.Overlay;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Overlay;
 
@@ -20,25 +20,25 @@ public sealed class OverlayTests
         underlay.Apply(network);
         foreach (var (from, to) in new[] { (a, 12), (a, 13), (b, 11), (c, 11) })
         {
-            Cluster.AssertPing(from, network.Address4(to));
-            Cluster.AssertPing(from, network.Address6(to));
+            Overlays.AssertPing(from, network.Address4(to));
+            Overlays.AssertPing(from, network.Address6(to));
         }
         // The gateway and every node's own address.
         foreach (var number in new[] { 1, 240, 241, 242 })
         {
-            Cluster.AssertPing(a, network.Address4(number));
-            Cluster.AssertPing(a, network.Address6(number));
+            Overlays.AssertPing(a, network.Address4(number));
+            Overlays.AssertPing(a, network.Address6(number));
         }
         // What the node originates reaches a remote container and comes back to this node, not to the twin of its gateway.
         var home = underlay.Hosts[0].Netns("web");
-        Cluster.AssertPing(home, network.Address4(12));
-        Cluster.AssertPing(home, network.Address6(12));
+        Overlays.AssertPing(home, network.Address4(12));
+        Overlays.AssertPing(home, network.Address6(12));
         // The largest packet that fits, with "do not fragment": the payload plus 8 octets of ICMP and the IP header.
         var mtu = underlay6 ? 1430 : 1450;
         Assert.Equal(mtu, (int)Shell.Json($"ip -n {a} -j link show eth0")[0]!["mtu"]!);
-        Cluster.AssertPing(a, network.Address4(12), $"-c1 -W2 -M do -s {mtu - 28}");
-        Cluster.AssertPing(a, network.Address6(12), $"-c1 -W2 -M do -s {mtu - 48}");
-        Assert.False(Cluster.Ping(a, network.Address4(12), $"-c1 -W1 -M do -s {mtu - 27}"));
+        Overlays.AssertPing(a, network.Address4(12), $"-c1 -W2 -M do -s {mtu - 28}");
+        Overlays.AssertPing(a, network.Address6(12), $"-c1 -W2 -M do -s {mtu - 48}");
+        Assert.False(Overlays.Ping(a, network.Address4(12), $"-c1 -W1 -M do -s {mtu - 27}"));
     }
 
     [Fact]
@@ -72,19 +72,19 @@ public sealed class OverlayTests
         using var capture = new Capture(underlay.Hosts[0].Name, "u0", "udp port 4789");
         foreach (var unknown in new[] { network.Address4(99), network.Address6(99), IPAddress.Parse("10.96.1.255"),
             IPAddress.Parse("224.0.0.1"), IPAddress.Parse("ff02::1%eth0") })
-            Cluster.Ping(a, unknown, "-c1 -W1 -b");
+            Overlays.Ping(a, unknown, "-c1 -W1 -b");
         // A neighbour somebody set by hand whose MAC nobody has: unknown unicast.
         Shell.Run($"ip -n {a} neigh add {network.Address4(98)} lladdr 02:42:00:01:00:62 dev eth0");
-        Cluster.Ping(a, network.Address4(98), "-c1 -W1");
+        Overlays.Ping(a, network.Address4(98), "-c1 -W1");
         // Virtual IPs are answered for, and lead nowhere by themselves.
-        Cluster.Ping(a, vip.Address, "-c1 -W1");
-        Cluster.Ping(a, vip6.Address, "-c1 -W1");
+        Overlays.Ping(a, vip.Address, "-c1 -W1");
+        Overlays.Ping(a, vip6.Address, "-c1 -W1");
         Assert.Contains("02:42:00:01:00:c8", Shell.Run($"ip -n {a} neigh show {vip.Address}"), StringComparison.Ordinal);
         Assert.Contains("02:42:00:01:00:c8", Shell.Run($"ip -n {a} neigh show {vip6.Address}"), StringComparison.Ordinal);
         Assert.Empty(capture.Lines);
-        Cluster.AssertPing(a, network.Address4(12));
+        Overlays.AssertPing(a, network.Address4(12));
         capture.WaitFor("10.96.1.11 > 10.96.1.12: ICMP echo request");
-        Cluster.AssertPing(a, network.Address6(12));
+        Overlays.AssertPing(a, network.Address6(12));
         capture.WaitFor("fd00:96:1::b > fd00:96:1::c: ICMP6, echo request");
         Assert.DoesNotContain(capture.Lines,
             line => line.Contains("ARP", StringComparison.Ordinal) || line.Contains("neighbor", StringComparison.Ordinal));
@@ -135,8 +135,8 @@ public sealed class OverlayTests
             var again = host.Apply();
             Assert.True(again.InSync, $"{damage}: {string.Join("; ", again.Changes)}");
             Assert.True(before == State(netns), $"{damage}: {before}\n---\n{State(netns)}");
-            Cluster.AssertPing(a, network.Address4(12));
-            Cluster.AssertPing(a, network.Address6(12));
+            Overlays.AssertPing(a, network.Address4(12));
+            Overlays.AssertPing(a, network.Address6(12));
         }
     }
 
@@ -222,8 +222,8 @@ public sealed class OverlayTests
         underlay.Apply(web, db, back);
         Assert.Equal("eth0", (string)Shell.Json($"ip -n {a} -j route show default").Single()!["dev"]!);
         Assert.Equal("eth0", (string)Shell.Json($"ip -n {a} -j -6 route show default").Single()!["dev"]!);
-        Cluster.AssertPing(a, db.Address4(12));
-        Cluster.AssertPing(a, web.Address4(12));
+        Overlays.AssertPing(a, db.Address4(12));
+        Overlays.AssertPing(a, web.Address4(12));
         var report = underlay.Hosts[0].Apply();
         Assert.Equal(new EndpointReport(EndpointOutcome.Ready, "eth0"), report.Endpoints["web-11"]);
         Assert.Equal(new EndpointReport(EndpointOutcome.Ready, "eth1"), report.Endpoints["db-11"]);
@@ -242,11 +242,11 @@ public sealed class OverlayTests
         var (a, b, c) = (underlay.Container("a"), underlay.Container("b"), underlay.Container("c"));
         var network = new TestNetwork("web", 5013).With(underlay.Hosts[0], a, 11).With(underlay.Hosts[1], b, 12);
         underlay.Apply(network);
-        Cluster.AssertPing(a, network.Address4(12));
+        Overlays.AssertPing(a, network.Address4(12));
         network.With(underlay.Hosts[0], c, 12);
         underlay.Apply(network);
-        Cluster.AssertPing(a, network.Address4(12));
-        Cluster.AssertPing(a, network.Address6(12));
+        Overlays.AssertPing(a, network.Address4(12));
+        Overlays.AssertPing(a, network.Address6(12));
         Assert.DoesNotContain("eth0", Shell.Run($"ip -n {b} -br link"), StringComparison.Ordinal);
         Assert.All(underlay.Hosts, host => Assert.True(host.Apply().InSync));
     }
@@ -258,7 +258,7 @@ public sealed class OverlayTests
         var (a, b) = (underlay.Container("a"), underlay.Container("b"));
         var network = new TestNetwork("web", 5014).With(underlay.Hosts[0], a, 11).With(underlay.Hosts[0], b, 12);
         underlay.Apply(network);
-        Cluster.AssertPing(a, network.Address4(12));
+        Overlays.AssertPing(a, network.Address4(12));
         underlay.RemoveContainer(b);
         var report = underlay.Hosts[0].Apply();
         Assert.Equal(EndpointOutcome.Gone, report.Endpoints["web-12"].Outcome);
@@ -266,7 +266,7 @@ public sealed class OverlayTests
         // A new container under the same name is attached anew, once the kernel is through with the old one.
         NamedNamespaces.Create(b);
         Assert.Equal(EndpointOutcome.Ready, underlay.Hosts[0].Apply().Endpoints["web-12"].Outcome);
-        Cluster.AssertPing(a, network.Address4(12));
+        Overlays.AssertPing(a, network.Address4(12));
         underlay.RemoveContainer(b);
     }
 

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Managers;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.ClusterTests.Packaged;
 

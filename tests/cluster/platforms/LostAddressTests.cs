@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Managers;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.ClusterTests.Platforms;
 

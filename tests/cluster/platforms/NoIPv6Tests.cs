@@ -1,6 +1,6 @@
-using OverlayNet.ClusterTests.Harness;
-using static OverlayNet.ClusterTests.Firewall.Hosts;
-using static OverlayNet.ClusterTests.Platforms.HostJob;
+using OverlayNet.TestHarness;
+using static OverlayNet.TestHarness.HostJob;
+using static OverlayNet.TestHarness.Hosts;
 
 namespace OverlayNet.ClusterTests.Platforms;
 

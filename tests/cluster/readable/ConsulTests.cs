@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Readable;
 

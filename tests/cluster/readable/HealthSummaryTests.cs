@@ -1,6 +1,6 @@
-using OverlayNet.ClusterTests.Federation;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Managers;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
+using OverlayNet.TestHarness.Tunnels;
 
 namespace OverlayNet.ClusterTests.Readable;
 

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Tunnels;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Tunnel;

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.MainJob;
-using OverlayNet.ClusterTests.Tunnel;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Tunnels;
 
 namespace OverlayNet.ClusterTests.Ui;
 

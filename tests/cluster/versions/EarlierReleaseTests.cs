@@ -1,11 +1,10 @@
 using OverlayNet.ClusterTests.Consul;
-using OverlayNet.ClusterTests.Federation;
 using OverlayNet.ClusterTests.FloatingVip;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Managers;
 using OverlayNet.ClusterTests.Readable;
-using OverlayNet.ClusterTests.Tunnel;
-using OverlayNet.UnitTests.Promises;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Compatibility;
+using OverlayNet.TestHarness.Managers;
+using OverlayNet.TestHarness.Tunnels;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Versions;
@@ -220,7 +219,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         node.Start();
         Wait.Until("the registry answers", () => node.TryCli("token", "ls").Code == 0);
 
-        using var traffic = Recovery.Traffic(sites[1].Client, GatewayTests.UseGateways(sites));
+        using var traffic = Recovery.Traffic(sites[1].Client, Gateways.Use(sites));
 
         Recovery.AssertUninterrupted(traffic);
     }

@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.MainJob;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Versions;
 

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Tunnel;
-using OverlayNet.UnitTests.Promises;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Compatibility;
+using OverlayNet.TestHarness.Tunnels;
 
 namespace OverlayNet.ClusterTests.Versions;
 

@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.UnitTests.Promises;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Compatibility;
 
 namespace OverlayNet.ClusterTests.Versions;
 

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers;
 using OverlayNet.Vip.Balancers.Nft;

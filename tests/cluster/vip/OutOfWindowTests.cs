@@ -1,4 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
 
 namespace OverlayNet.ClusterTests.Vip;
 

@@ -1,8 +1,9 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Ingress;
 

@@ -1,5 +1,6 @@
-using OverlayNet.ClusterTests.Harness;
-using static OverlayNet.ClusterTests.Vip.ServiceCluster;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
+using static OverlayNet.TestHarness.Balancing.ServiceCluster;
 
 namespace OverlayNet.ClusterTests.Vip;
 

@@ -1,3 +1,5 @@
+using OverlayNet.TestHarness.Balancing;
+
 namespace OverlayNet.ClusterTests.Vip;
 
 public sealed class SamePortTests : IDisposable

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
-using OverlayNet.ClusterTests.Harness;
-using static OverlayNet.ClusterTests.Vip.ServiceCluster;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
+using static OverlayNet.TestHarness.Balancing.ServiceCluster;
 
 namespace OverlayNet.ClusterTests.Vip;
 

@@ -1,3 +1,4 @@
+using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.ClusterTests.Vrrp;

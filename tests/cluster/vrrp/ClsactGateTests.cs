@@ -1,7 +1,9 @@
 using OverlayNet.Kernel.Bpf;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Fence;
-using static OverlayNet.ClusterTests.Vrrp.FencedHost;
+using static OverlayNet.TestHarness.Failover.FencedHost;
 
 namespace OverlayNet.ClusterTests.Vrrp;
 
@@ -79,7 +81,7 @@ public sealed class ClsactGateTests : IDisposable
 
         BpfFileSystem.RemoveDirectory($"{BpfGate.PinRoot}/{_world.Config.Name}");
 
-        Harness.Wait.Until("the kernel has emptied the program array", () => Ping(_world.Host, Vip4));
+        Wait.Until("the kernel has emptied the program array", () => Ping(_world.Host, Vip4));
         Assert.Equal(AllClients, _world.Answered());
     }
 

@@ -1,8 +1,9 @@
 using System.Globalization;
 using System.Net;
-using OverlayNet.ClusterTests.Vip;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Vrrp;
 using Xunit.Abstractions;

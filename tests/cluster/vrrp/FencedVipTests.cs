@@ -4,6 +4,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Vrrp;
 using Xunit.Abstractions;

@@ -1,4 +1,5 @@
 using System.Net;
+using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.ClusterTests.Vrrp;

@@ -1,11 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Vip;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Bpf;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
+using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Fence;
-using static OverlayNet.ClusterTests.Vrrp.FencedHost;
+using static OverlayNet.TestHarness.Failover.FencedHost;
 
 namespace OverlayNet.ClusterTests.Vrrp;
 

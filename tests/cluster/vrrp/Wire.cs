@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
-using OverlayNet.ClusterTests.Vip;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.TestHarness;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.ClusterTests.Vrrp;

@@ -1,10 +1,10 @@
 using System.Globalization;
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
-using OverlayNet.ClusterTests.FloatingVip;
-using OverlayNet.ClusterTests.Vrrp;
 using OverlayNet.GuestTests.Framework;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Vrrp;
 
@@ -156,7 +156,7 @@ public sealed class ClockAndDelayTests
 
     // The whole guest's clock: nobody else lives here.
     private static void Step(TimeSpan by) =>
-        Shell.Run("date", "-u", "-s", $"@{((DateTimeOffset)(DateTime.UtcNow + by)).ToUnixTimeMilliseconds() / 1000.0:0.000}");
+        Commands.Run("date", "-u", "-s", $"@{((DateTimeOffset)(DateTime.UtcNow + by)).ToUnixTimeMilliseconds() / 1000.0:0.000}").Succeeded();
 
     private static bool Answers(VrrpLan lan)
     {

@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Vrrp;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Fence;
 
 namespace OverlayNet.GuestTests.FloatingVip;

@@ -1,7 +1,7 @@
 using System.Diagnostics;
-using System.Runtime.InteropServices;
 using System.Reflection;
-using OverlayNet.ClusterTests.Harness;
+using System.Runtime.InteropServices;
+using OverlayNet.TestHarness;
 using OverlayNet.TestRunner.Host;
 
 namespace OverlayNet.GuestTests.Framework;

@@ -1,6 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Platforms;
 using OverlayNet.GuestTests.Framework;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.GuestTests.Platforms;
 

@@ -1,7 +1,6 @@
-using OverlayNet.ClusterTests.Captures;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Tunnel;
 using OverlayNet.GuestTests.Framework;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Tunnels;
 
 namespace OverlayNet.GuestTests.Tunnel;
 

@@ -1,8 +1,6 @@
-using OverlayNet.ClusterTests.Federation;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Model;
-using OverlayNet.ClusterTests.Tunnel;
 using OverlayNet.GuestTests.Framework;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Tunnels;
 using Xunit.Abstractions;
 
 namespace OverlayNet.GuestTests.Tunnel;
@@ -27,13 +25,12 @@ public sealed class KernelTunnelTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Rotating_the_keys_of_two_gateways_loses_no_datagram() =>
-        new GatewayTests().Rotating_the_keys_of_gateways_and_of_the_nodes_behind_them_loses_no_datagram(onBothSides: true);
+    public void Rotating_the_keys_of_two_gateways_loses_no_datagram() => Gateways.RotateKeysWithoutLoss(onBothSides: true);
 
     [Fact]
     [Trait("Category", "Soak")]
     public void Two_peered_clusters_agree_with_the_model_on_a_new_seed() =>
-        output.WriteLine(PeeredModelTests.Run(TimeSpan.FromMinutes(40), "--steps", "60", "--settle", "120").Succeeded().Output);
+        output.WriteLine(ModelProgram.RunPeered(TimeSpan.FromMinutes(40), "--steps", "60", "--settle", "120").Succeeded().Output);
 
     [Fact]
     [Trait("Category", "Soak")]

@@ -1,7 +1,7 @@
 using System.Net;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Vip;
 using OverlayNet.GuestTests.Framework;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.Vip.Balancers.Ipvs;
 using OverlayNet.Vip.Balancers.Nft;
 

@@ -4,9 +4,9 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Vip;
 using OverlayNet.GuestTests.Framework;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.Vip;
 using Xunit.Abstractions;
 

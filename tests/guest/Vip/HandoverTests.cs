@@ -1,8 +1,8 @@
 using System.Net.Sockets;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Vip;
 using OverlayNet.GuestTests.Framework;
-using static OverlayNet.ClusterTests.Vip.ServiceCluster;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
+using static OverlayNet.TestHarness.Balancing.ServiceCluster;
 
 namespace OverlayNet.GuestTests.Vip;
 

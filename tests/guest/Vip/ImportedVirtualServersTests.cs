@@ -1,7 +1,7 @@
 using System.Net;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Vrrp;
 using OverlayNet.GuestTests.Framework;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Failover;
 using Xunit.Abstractions;
 
 namespace OverlayNet.GuestTests.Vip;

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers;
 using OverlayNet.Vip.Balancers.Ipvs;
@@ -121,7 +122,7 @@ public sealed class IpvsBalancerTests : IDisposable
         Apply(Web());
         foreach (var vip in (IPAddress[])[Vip, Vip6])
         {
-            _client.Netns.Exec("busybox", vip.AddressFamily == AddressFamily.InterNetwork ? "ping" : "ping6", "-c", "1", "-W", "5",
+            _client.Netns.Run("busybox", vip.AddressFamily == AddressFamily.InterNetwork ? "ping" : "ping6", "-c", "1", "-W", "5",
                 vip.ToString());
             Assert.Equal(SocketError.ConnectionRefused,
                 Assert.ThrowsAny<SocketException>(() => Traffic.Ask(_client, vip, 80)).SocketErrorCode);

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.TestHarness;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers;
 using OverlayNet.Vip.Balancers.Ipvs;
@@ -38,14 +39,14 @@ public sealed class IpvsReadBackTests : IDisposable
         var end = Config(services);
         Assert.Empty(new IpvsBalancer(_clock).Apply(end).Changes);
         // --stats shows the same services and servers, all with counters.
-        var listed = _netns.Exec("ipvsadm", "-Ln", "--stats").Split('\n');
+        var listed = _netns.Run("ipvsadm", "-Ln", "--stats").Split('\n');
         Assert.Equal(IpvsadmWords.Expected(end.Networks[0].Services).Count(line => line.StartsWith("-a ", StringComparison.Ordinal)),
             listed.Count(line => line.StartsWith("  -> ", StringComparison.Ordinal)) - 1);
 
         balancer.Apply(Config([]));
         Assert.Empty(Saved());
         Assert.Empty(BridgeAddresses());
-        Assert.DoesNotContain("overlaynet", _netns.Exec("nft", "list", "tables"));
+        Assert.DoesNotContain("overlaynet", _netns.Run("nft", "list", "tables"));
     }
 
     [Fact]
@@ -61,12 +62,12 @@ public sealed class IpvsReadBackTests : IDisposable
         var before = Saved();
         var first = before.First(line => line.StartsWith("-A -t", StringComparison.Ordinal)).Split(' ');
         foreach (var damage in (Action[])[
-            () => _netns.Exec("ipvsadm", "-C"),
-            () => _netns.Exec("ipvsadm", "-D", first[1], first[2]),
-            () => _netns.Exec("ipvsadm", "-A", "-t", "10.99.0.1:9", "-s", "rr"),
-            () => _netns.Exec("ipvsadm", "-a", first[1], first[2], "-r", "10.99.0.2", "-g"),
+            () => _netns.Run("ipvsadm", "-C"),
+            () => _netns.Run("ipvsadm", "-D", first[1], first[2]),
+            () => _netns.Run("ipvsadm", "-A", "-t", "10.99.0.1:9", "-s", "rr"),
+            () => _netns.Run("ipvsadm", "-a", first[1], first[2], "-r", "10.99.0.2", "-g"),
             () => _netns.Ip("addr flush dev br0"),
-            () => _netns.Exec("nft", "flush", "ruleset"),
+            () => _netns.Run("nft", "flush", "ruleset"),
             () => _netns.Sysctl("net.ipv4.vs.expire_nodest_conn=0", "net.ipv4.vs.conntrack=1")])
         {
             damage();
@@ -77,8 +78,8 @@ public sealed class IpvsReadBackTests : IDisposable
             Assert.Equal(Addresses(config), BridgeAddresses());
             Assert.Empty(balancer.Observe(config).Changes);
         }
-        Assert.Contains("overlaynet-ipvs", _netns.Exec("nft", "list", "tables"));
-        Assert.Equal("1", _netns.Exec("sysctl", "-n", "net.ipv4.vs.expire_nodest_conn").Trim());
+        Assert.Contains("overlaynet-ipvs", _netns.Run("nft", "list", "tables"));
+        Assert.Equal("1", _netns.Run("sysctl", "-n", "net.ipv4.vs.expire_nodest_conn").Trim());
     }
 
     [Fact]
@@ -176,14 +177,14 @@ public sealed class IpvsReadBackTests : IDisposable
         }],
     };
 
-    private List<string> Saved() => IpvsadmWords.Saved(_netns.Exec("ipvsadm", "-Sn"));
+    private List<string> Saved() => IpvsadmWords.Saved(_netns.Run("ipvsadm", "-Sn"));
 
     private static List<string> Addresses(VipConfig config) =>
         [.. config.Networks[0].Services.SelectMany(service => service.Addresses).Select(address => address.ToString())
             .Order(StringComparer.Ordinal)];
 
     private List<string> BridgeAddresses() =>
-        [.. _netns.Exec("ip", "-o", "addr", "show", "dev", "br0").Split('\n', StringSplitOptions.RemoveEmptyEntries)
+        [.. _netns.Run("ip", "-o", "addr", "show", "dev", "br0").Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[3])
             .Where(address => address.EndsWith("/32", StringComparison.Ordinal) || address.EndsWith("/128", StringComparison.Ordinal))
             .Select(address => address[..address.IndexOf('/')]).Order(StringComparer.Ordinal)];

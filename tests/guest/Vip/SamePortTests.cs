@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Vip;
 using OverlayNet.GuestTests.Framework;
+using OverlayNet.TestHarness.Balancing;
 
 namespace OverlayNet.GuestTests.Vip;
 

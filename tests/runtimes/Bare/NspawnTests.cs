@@ -1,6 +1,6 @@
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Cni;
 using OverlayNet.RuntimeTests.Package;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Bare;
 

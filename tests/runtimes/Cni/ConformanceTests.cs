@@ -1,5 +1,5 @@
 using System.Globalization;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Cni;
 

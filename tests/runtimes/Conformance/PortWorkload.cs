@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Contracts;
 using OverlayNet.RuntimeTests.Cni;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Conformance;
 

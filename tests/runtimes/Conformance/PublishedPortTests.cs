@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Cni;
+using OverlayNet.TestHarness;
 using static OverlayNet.RuntimeTests.Conformance.PortWorkload;
 
 namespace OverlayNet.RuntimeTests.Conformance;

@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Docker;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Conformance;
 

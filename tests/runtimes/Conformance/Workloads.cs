@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Cni;
-using OverlayNet.RuntimeTests.Docker;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Conformance;
 

@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Podman;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Containerd;
 

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Docker;
 

@@ -1,5 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.RuntimeTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Docker;
 

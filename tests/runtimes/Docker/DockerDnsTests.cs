@@ -1,6 +1,7 @@
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 using static OverlayNet.RuntimeTests.Docker.DockerDnsCluster;
-using static OverlayNet.RuntimeTests.Harness.NameServers;
+using static OverlayNet.TestHarness.Runtimes.NameServers;
 
 namespace OverlayNet.RuntimeTests.Docker;
 

@@ -1,4 +1,5 @@
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 using Xunit.Abstractions;
 
 namespace OverlayNet.RuntimeTests.Docker;

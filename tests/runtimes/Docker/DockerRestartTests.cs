@@ -1,5 +1,6 @@
 using System.Diagnostics;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 using Xunit.Abstractions;
 
 namespace OverlayNet.RuntimeTests.Docker;

@@ -1,7 +1,7 @@
 using System.Net;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.RuntimeTests.Harness;
 using OverlayNet.RuntimeTests.Podman;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Docker;
 

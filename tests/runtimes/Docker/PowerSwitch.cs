@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.RuntimeTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Docker;
 

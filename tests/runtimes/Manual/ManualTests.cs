@@ -1,5 +1,5 @@
-using OverlayNet.RuntimeTests.Docker;
 using OverlayNet.RuntimeTests.Package;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Manual;
 

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Package;
 

@@ -1,5 +1,3 @@
-using OverlayNet.ClusterTests.Harness;
-
 namespace OverlayNet.RuntimeTests.Package;
 
 /// <summary>The rpm's scripts, run by rpm under systemd. The host is Debian, so rpm's database knows none of the dependencies.</summary>

@@ -1,6 +1,6 @@
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Cni;
-using OverlayNet.RuntimeTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Podman;
 

@@ -1,7 +1,7 @@
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Cni;
-using OverlayNet.RuntimeTests.Harness;
 using OverlayNet.RuntimeTests.Podman;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Trixie;
 

@@ -1,5 +1,5 @@
 using OverlayNet.RuntimeTests.Docker;
-using OverlayNet.RuntimeTests.Harness;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Trixie;
 

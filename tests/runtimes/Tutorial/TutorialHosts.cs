@@ -1,7 +1,6 @@
-using OverlayNet.ClusterTests.Harness;
-using OverlayNet.RuntimeTests.Docker;
-using OverlayNet.RuntimeTests.Harness;
 using OverlayNet.RuntimeTests.Manual;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Tutorial;
 

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Package;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Vm;
 

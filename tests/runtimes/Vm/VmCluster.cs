@@ -1,6 +1,6 @@
 using System.Text.Json;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Contracts;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Vm;
 

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using OverlayNet.Kernel;
-using OverlayNet.UnitTests.Promises;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.UnitTests.Kernel;
 
@@ -14,8 +14,8 @@ public sealed class HostRuleTests
     [InlineData(@"FileMode\.(Create|OpenOrCreate|Append)(?![^;]*(UnixCreateMode|Private|, mode))", "set UnixCreateMode", "")]
     public void Only_one_file_calls_it_directly(string pattern, string remedy, string allowed) => Assert.Empty(
         from project in (string[])["daemon", "dns", "kernel", "overlay", "tools", "vip"]
-        from file in Directory.EnumerateFiles(Path.Combine(FilePromises.Root, project), "*.cs", SearchOption.AllDirectories)
-        let name = Path.GetRelativePath(FilePromises.Root, file)
+        from file in Directory.EnumerateFiles(Path.Combine(Tree.Root, project), "*.cs", SearchOption.AllDirectories)
+        let name = Path.GetRelativePath(Tree.Root, file)
         where name != allowed && !name.Contains("/obj/", StringComparison.Ordinal) && Regex.IsMatch(File.ReadAllText(file), pattern)
         select $"{name}: {remedy}");
 
@@ -24,7 +24,7 @@ public sealed class HostRuleTests
     {
         // Debian's essential packages and what they depend on are always installed, and are not listed (Policy 3.5).
         string[] essential = ["dash", "coreutils", "libc-bin"];
-        var declared = File.ReadAllText(Path.Combine(FilePromises.Root, "tools/build-deb")).Replace(",\n", ",").Split('\n')
+        var declared = File.ReadAllText(Path.Combine(Tree.Root, "tools/build-deb")).Replace(",\n", ",").Split('\n')
             .Where(line => Regex.IsMatch(line, "^(Depends|Recommends|Suggests): "))
             .SelectMany(line => line.Split(": ")[1].Split(", ")).Select(package => package.Split(' ')[0]);
         var tools = typeof(Tool).GetProperties().Where(property => property.PropertyType == typeof(Tool))

@@ -1,6 +1,7 @@
 using System.Collections;
 using System.CommandLine;
 using System.Globalization;
+using OverlayNet.TestHarness.Compatibility;
 using OverlayNet.Tools;
 using OverlayNet.Tools.Output;
 

@@ -7,6 +7,7 @@ using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.TestHarness.Compatibility;
 using OverlayNet.UnitTests.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Promises;

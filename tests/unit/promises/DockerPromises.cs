@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness.Compatibility;
 
 namespace OverlayNet.UnitTests.Promises;
 

@@ -1,4 +1,6 @@
 using System.Text.RegularExpressions;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Compatibility;
 
 namespace OverlayNet.UnitTests.Promises;
 
@@ -9,28 +11,18 @@ internal static partial class FilePromises
     private static readonly string[] Programs = ["tools/quickstart", "tools/test", "tools/build", "tools/build-deb", "tools/docker-plugin",
         "bench/run", ".ci/run"];
 
-    public static string Root { get; } = Find();
-
     public static void List(PromiseList list)
     {
-        foreach (var program in Programs.Where(path => File.Exists(Path.Combine(Root, path)) || Directory.Exists(Path.Combine(Root, path))))
+        foreach (var program in Programs.Where(path => Path.Exists(Path.Combine(Tree.Root, path))))
             list.Add($"file {program}");
         foreach (var folder in (string[])["docs", "docs/runbooks", "tools/monitoring", "tools/packaging"])
         {
-            foreach (var file in Directory.GetFiles(Path.Combine(Root, folder)))
+            foreach (var file in Directory.GetFiles(Path.Combine(Tree.Root, folder)))
                 list.Add($"file {folder}/{Path.GetFileName(file)}");
         }
-        var rules = File.ReadAllText(Path.Combine(Root, "tools/monitoring/overlaynet.rules.yaml"));
+        var rules = File.ReadAllText(Path.Combine(Tree.Root, "tools/monitoring/overlaynet.rules.yaml"));
         foreach (Match alert in Alert().Matches(rules))
             list.Add($"alert {alert.Groups[1].Value}", alert.Groups[2].Value);
-    }
-
-    private static string Find()
-    {
-        var directory = new DirectoryInfo(AppContext.BaseDirectory);
-        while (!File.Exists(Path.Combine(directory!.FullName, "OverlayNet.sln")))
-            directory = directory.Parent;
-        return directory.FullName;
     }
 
     [GeneratedRegex(@"- alert: (\w+)\n(?:(?!- alert:).)*?runbook_url: (\S+)", RegexOptions.Singleline)]

@@ -1,3 +1,5 @@
+using OverlayNet.TestHarness;
+
 namespace OverlayNet.UnitTests.Promises;
 
 /// <summary>
@@ -9,8 +11,8 @@ public sealed class FolderTests
     /// <summary>Every project that is built, the tests too.</summary>
     public static TheoryData<string> Projects { get; } =
     [
-        .. Directory.EnumerateFiles(FilePromises.Root, "*.csproj", SearchOption.AllDirectories)
-            .Select(file => Path.GetRelativePath(FilePromises.Root, Path.GetDirectoryName(file)!))
+        .. Directory.EnumerateFiles(Tree.Root, "*.csproj", SearchOption.AllDirectories)
+            .Select(file => Path.GetRelativePath(Tree.Root, Path.GetDirectoryName(file)!))
             .Where(folder => !folder.StartsWith('.'))
             .Order(StringComparer.Ordinal),
     ];
@@ -19,7 +21,7 @@ public sealed class FolderTests
     [MemberData(nameof(Projects))]
     public void NoFolderNeedsOneThatNeedsIt(string project)
     {
-        var cycle = new FolderNeeds(Path.Combine(FilePromises.Root, project)).Circle();
+        var cycle = new FolderNeeds(Path.Combine(Tree.Root, project)).Circle();
         Assert.True(cycle is null, cycle);
     }
 

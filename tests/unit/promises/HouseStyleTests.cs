@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.UnitTests.Promises;
 
@@ -11,7 +12,7 @@ public sealed partial class HouseStyleTests
     [Fact]
     public void NoLineIsWiderThanAScreen()
     {
-        var wide = Directory.EnumerateDirectories(FilePromises.Root)
+        var wide = Directory.EnumerateDirectories(Tree.Root)
             .Where(folder => !Path.GetFileName(folder).StartsWith('.'))
             .SelectMany(folder => Directory.EnumerateFiles(folder, "*.cs", SearchOption.AllDirectories))
             .Where(file => !file.Contains("/obj/", StringComparison.Ordinal))
@@ -21,9 +22,9 @@ public sealed partial class HouseStyleTests
 
     [Fact]
     public void EveryPropertyTestIsSeeded() => Assert.Empty(
-        from file in Directory.EnumerateFiles(Path.Combine(FilePromises.Root, "tests"), "*.cs", SearchOption.AllDirectories)
+        from file in Directory.EnumerateFiles(Path.Combine(Tree.Root, "tests"), "*.cs", SearchOption.AllDirectories)
         where UnseededProperty().IsMatch(QuotedText().Replace(File.ReadAllText(file), ""))
-        select $"{Path.GetRelativePath(FilePromises.Root, file)}: give the property a Config with WithReplay");
+        select $"{Path.GetRelativePath(Tree.Root, file)}: give the property a Config with WithReplay");
 
     // Text in quotes counts nothing: there is not always a place to break it.
     private static IEnumerable<string> WideLines(string file) =>
@@ -31,14 +32,14 @@ public sealed partial class HouseStyleTests
             .Split('\n')
             .Select((line, index) => (Line: line, Number: index + 1))
             .Where(at => at.Line.Length > Columns && QuotedText().Replace(at.Line, "").Length > Columns)
-            .Select(at => $"{Path.GetRelativePath(FilePromises.Root, file)}:{at.Number}: {at.Line.Length} columns, {Columns} at most");
+            .Select(at => $"{Path.GetRelativePath(Tree.Root, file)}:{at.Number}: {at.Line.Length} columns, {Columns} at most");
 
     [Fact]
     public async Task TheFormatterFindsNothingToChange()
     {
         using var formatter = Process.Start(new ProcessStartInfo("dotnet")
         {
-            ArgumentList = { "format", "whitespace", "--folder", FilePromises.Root, "--verify-no-changes" },
+            ArgumentList = { "format", "whitespace", "--folder", Tree.Root, "--verify-no-changes" },
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         })!;

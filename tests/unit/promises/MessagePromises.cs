@@ -10,6 +10,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Runtimes.Docker;
+using OverlayNet.TestHarness.Compatibility;
 using OverlayNet.Tools;
 
 namespace OverlayNet.UnitTests.Promises;

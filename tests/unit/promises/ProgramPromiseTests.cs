@@ -1,3 +1,5 @@
+using OverlayNet.TestHarness.Compatibility;
+
 namespace OverlayNet.UnitTests.Promises;
 
 /// <summary>

@@ -7,6 +7,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.TestHarness.Compatibility;
 
 namespace OverlayNet.UnitTests.Promises;
 

@@ -1,4 +1,5 @@
 using OverlayNet.Daemon.Registry;
+using OverlayNet.TestHarness.Compatibility;
 
 namespace OverlayNet.UnitTests.Promises;
 

@@ -8,6 +8,7 @@ using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness.Compatibility;
 
 namespace OverlayNet.UnitTests.Promises;
 

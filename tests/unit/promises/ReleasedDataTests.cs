@@ -9,6 +9,7 @@ using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.TestHarness.Compatibility;
 using OverlayNet.Vip.Fence;
 
 namespace OverlayNet.UnitTests.Promises;

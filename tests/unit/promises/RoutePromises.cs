@@ -8,6 +8,7 @@ using OverlayNet.Daemon.Consul;
 using OverlayNet.Daemon.Hosting;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.RemoteDiagnosis;
+using OverlayNet.TestHarness.Compatibility;
 
 namespace OverlayNet.UnitTests.Promises;
 

@@ -1,6 +1,7 @@
 using System.Reflection.Metadata;
 using System.Reflection.Metadata.Ecma335;
 using System.Reflection.PortableExecutable;
+using OverlayNet.TestHarness.Compatibility;
 
 namespace OverlayNet.UnitTests.Promises;
 
@@ -30,5 +31,5 @@ internal static class SaidPromises
 
     private static bool IsOurs(string path) => Path.GetFileName(path) is "overlaynetd.dll" or "overlaynet.dll"
         || (Path.GetFileName(path).StartsWith("OverlayNet.", StringComparison.Ordinal)
-            && !path.EndsWith("Tests.dll", StringComparison.Ordinal));
+            && !Path.GetFileName(path).Contains("Test", StringComparison.Ordinal));
 }

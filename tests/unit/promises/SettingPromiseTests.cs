@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Reflection;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Dns;
+using OverlayNet.TestHarness.Compatibility;
 
 namespace OverlayNet.UnitTests.Promises;
 

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using OverlayNet.UnitTests.Promises;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.UnitTests.Tools;
 
@@ -18,7 +18,7 @@ public sealed class LintTests : IDisposable
     public LintTests()
     {
         foreach (var file in (string[])["tools/lint", "tools/lint.d/mypy.ini", "tools/lint.d/eslint.json"])
-            Write(file, File.ReadAllText(Path.Combine(FilePromises.Root, file)));
+            Write(file, File.ReadAllText(Path.Combine(Tree.Root, file)));
         Write(ExemptList, "");
     }
 

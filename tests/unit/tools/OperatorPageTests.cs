@@ -1,4 +1,4 @@
-using OverlayNet.UnitTests.Promises;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.UnitTests.Tools;
 
@@ -8,14 +8,14 @@ public sealed class OperatorPageTests
     private static readonly string[] Sections = ["## Impact", "## Diagnosis", "## Fix"];
 
     public static TheoryData<string> Runbooks =>
-        [.. Directory.GetFiles(Path.Combine(FilePromises.Root, "docs", "runbooks"), "*.md")
-            .Select(page => Path.GetRelativePath(FilePromises.Root, page)).Order(StringComparer.Ordinal)];
+        [.. Directory.GetFiles(Path.Combine(Tree.Root, "docs", "runbooks"), "*.md")
+            .Select(page => Path.GetRelativePath(Tree.Root, page)).Order(StringComparer.Ordinal)];
 
     [Theory]
     [MemberData(nameof(Runbooks))]
     public void A_runbook_starts_with_a_title_that_names_its_alert(string runbook)
     {
-        var title = File.ReadLines(Path.Combine(FilePromises.Root, runbook)).First();
+        var title = File.ReadLines(Path.Combine(Tree.Root, runbook)).First();
 
         Assert.StartsWith("# OverlayNet", title, StringComparison.Ordinal);
     }
@@ -24,7 +24,7 @@ public sealed class OperatorPageTests
     [MemberData(nameof(Runbooks))]
     public void A_runbook_gives_impact_diagnosis_and_fix(string runbook)
     {
-        var headings = File.ReadLines(Path.Combine(FilePromises.Root, runbook))
+        var headings = File.ReadLines(Path.Combine(Tree.Root, runbook))
             .Where(line => line.StartsWith("## ", StringComparison.Ordinal)).ToArray();
 
         Assert.Equal(Sections, headings);

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using OverlayNet.TestHarness;
 using OverlayNet.UnitTests.Promises;
 
 namespace OverlayNet.UnitTests.Tools;
@@ -20,9 +21,9 @@ public sealed partial class PlainLanguageTests
     [Fact]
     public void The_manual_the_web_UI_and_the_alerts_use_standard_terms()
     {
-        var page = Directory.GetFiles(Path.Combine(FilePromises.Root, "daemon/Ui/page")).SelectMany(File.ReadLines)
+        var page = Directory.GetFiles(Path.Combine(Tree.Root, "daemon/Ui/page")).SelectMany(File.ReadLines)
             .Where(line => !Comment().IsMatch(line)).SelectMany(line => Quoted().Matches(line)).Select(text => text.Value);
-        var monitoring = Directory.GetFiles(Path.Combine(FilePromises.Root, "tools/monitoring")).SelectMany(File.ReadLines);
+        var monitoring = Directory.GetFiles(Path.Combine(Tree.Root, "tools/monitoring")).SelectMany(File.ReadLines);
 
         AssertNone(page.Concat(monitoring).Concat(Prose(SearchOption.AllDirectories)).Where(text => HouseTerm().IsMatch(text)));
     }
@@ -35,9 +36,9 @@ public sealed partial class PlainLanguageTests
 
     /// <summary>Lines of the README, the runbooks and docs/, without code and link targets.</summary>
     private static IEnumerable<string> Prose(SearchOption depth) =>
-        Directory.GetFiles(Path.Combine(FilePromises.Root, "docs"), "*.md", depth)
-            .Union(Directory.GetFiles(Path.Combine(FilePromises.Root, "docs/runbooks")))
-            .Append(Path.Combine(FilePromises.Root, "README.md"))
+        Directory.GetFiles(Path.Combine(Tree.Root, "docs"), "*.md", depth)
+            .Union(Directory.GetFiles(Path.Combine(Tree.Root, "docs/runbooks")))
+            .Append(Path.Combine(Tree.Root, "README.md"))
             .SelectMany(file => Code().Replace(File.ReadAllText(file), "").Split('\n').Select(line => $"{Path.GetFileName(file)} : {line}"));
 
     // Released identifiers, such as the runbook kernel-mended and the event kind 'mended', keep their spelling.

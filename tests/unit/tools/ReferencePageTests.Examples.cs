@@ -1,8 +1,8 @@
 using System.Text.RegularExpressions;
+using OverlayNet.TestHarness;
 using OverlayNet.Tools;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
-using OverlayNet.UnitTests.Promises;
 
 namespace OverlayNet.UnitTests.Tools;
 
@@ -10,16 +10,16 @@ namespace OverlayNet.UnitTests.Tools;
 public sealed partial class ReferencePageTests
 {
     public static TheoryData<string> Pages =>
-        [.. Directory.GetFiles(Path.Combine(FilePromises.Root, "docs"), "*.md", SearchOption.AllDirectories)
-            .Append(Path.Combine(FilePromises.Root, "README.md"))
-            .Select(page => Path.GetRelativePath(FilePromises.Root, page)).Order(StringComparer.Ordinal)];
+        [.. Directory.GetFiles(Path.Combine(Tree.Root, "docs"), "*.md", SearchOption.AllDirectories)
+            .Append(Path.Combine(Tree.Root, "README.md"))
+            .Select(page => Path.GetRelativePath(Tree.Root, page)).Order(StringComparer.Ordinal)];
 
     [Theory]
     [MemberData(nameof(Pages))]
     public void The_program_takes_what_the_page_shows(string page)
     {
         var root = CommandLine.Root();
-        var text = File.ReadAllText(Path.Combine(FilePromises.Root, page));
+        var text = File.ReadAllText(Path.Combine(Tree.Root, page));
 
         var wrong = new List<string>();
         foreach (var line in Shown().Matches(text).Select(match => match.Groups[1].Value.Trim()))
@@ -41,13 +41,13 @@ public sealed partial class ReferencePageTests
     [MemberData(nameof(Pages))]
     public void A_link_leads_to_what_whoever_has_the_page_has(string page)
     {
-        var folder = Path.GetDirectoryName(Path.Combine(FilePromises.Root, page))!;
+        var folder = Path.GetDirectoryName(Path.Combine(Tree.Root, page))!;
         var isPackaged = IsPackaged(page);
 
-        var dead = Link().Matches(File.ReadAllText(Path.Combine(FilePromises.Root, page))).Select(link => link.Groups[1].Value)
+        var dead = Link().Matches(File.ReadAllText(Path.Combine(Tree.Root, page))).Select(link => link.Groups[1].Value)
             .Where(link => !link.Contains("://", StringComparison.Ordinal))
             .Where(link => Path.GetFullPath(Path.Combine(folder, link)) is var target
-                && (!Path.Exists(target) || (isPackaged && !IsPackaged(Path.GetRelativePath(FilePromises.Root, target))))).ToList();
+                && (!Path.Exists(target) || (isPackaged && !IsPackaged(Path.GetRelativePath(Tree.Root, target))))).ToList();
 
         Assert.Empty(dead);
     }

@@ -6,10 +6,10 @@ using System.Reflection;
 using System.Text;
 using System.Text.RegularExpressions;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.TestHarness;
 using OverlayNet.Tools;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
-using OverlayNet.UnitTests.Promises;
 
 namespace OverlayNet.UnitTests.Tools;
 
@@ -141,7 +141,7 @@ public sealed partial class ReferencePageTests
 
     private static void Compare(string page, string heading, string said)
     {
-        var path = Path.Combine(FilePromises.Root, page);
+        var path = Path.Combine(Tree.Root, page);
         var written = File.ReadAllText(path);
         var place = written.IndexOf($"\n{heading}\n", StringComparison.Ordinal) + heading.Length + 2;
         Assert.True(place > heading.Length + 2, $"{page} has no heading '{heading}'");

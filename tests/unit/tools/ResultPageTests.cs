@@ -1,12 +1,12 @@
 using System.Text.RegularExpressions;
-using OverlayNet.UnitTests.Promises;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.UnitTests.Tools;
 
 /// <summary>docs/results holds current figures that a reader can reproduce, and no test run adds to it.</summary>
 public sealed class ResultPageTests
 {
-    private static readonly string Folder = Path.Combine(FilePromises.Root, "docs", "results");
+    private static readonly string Folder = Path.Combine(Tree.Root, "docs", "results");
 
     public static TheoryData<string> Pages =>
         [.. Directory.GetFiles(Folder).Select(page => Path.GetFileName(page)).Except(["README.md"]).Order(StringComparer.Ordinal)];
@@ -16,7 +16,7 @@ public sealed class ResultPageTests
     public void A_page_is_in_the_index_and_gives_its_hardware_and_a_command_that_exists(string page)
     {
         var text = Read(page);
-        var benchmarks = File.ReadAllText(Path.Combine(FilePromises.Root, "bench", "run"));
+        var benchmarks = File.ReadAllText(Path.Combine(Tree.Root, "bench", "run"));
 
         Assert.Matches(@"^[a-z-]+\.md$", page);
         Assert.Contains($"]({page})", Read("README.md"), StringComparison.Ordinal);
@@ -25,7 +25,7 @@ public sealed class ResultPageTests
         foreach (Match run in Regex.Matches(text, @"`\./bench/run ([a-z-]+)"))
         {
             var name = run.Groups[1].Value;
-            Assert.True(File.Exists(Path.Combine(FilePromises.Root, "bench", name, "run")) || Regex.IsMatch(benchmarks, $@"\b{name}\b"),
+            Assert.True(File.Exists(Path.Combine(Tree.Root, "bench", name, "run")) || Regex.IsMatch(benchmarks, $@"\b{name}\b"),
                 $"there is no benchmark '{name}'");
         }
     }
@@ -60,11 +60,11 @@ public sealed class ResultPageTests
     [Fact]
     public void No_test_benchmark_or_script_names_the_results_folder_outside_a_comment() => Assert.Empty(
         from folder in (string[])["tests", "bench", "tools", ".ci"]
-        from file in Directory.EnumerateFiles(Path.Combine(FilePromises.Root, folder), "*", SearchOption.AllDirectories)
+        from file in Directory.EnumerateFiles(Path.Combine(Tree.Root, folder), "*", SearchOption.AllDirectories)
         where !Regex.IsMatch(file, $@"/(bin|obj|__pycache__)/|\.md$|/{nameof(ResultPageTests)}\.cs$")
         from line in File.ReadLines(file)
         where Regex.IsMatch(line, @"docs\W{1,4}(results|soak)") && !Regex.IsMatch(line, @"^\s*(//|#|<!--)")
-        select $"{Path.GetRelativePath(FilePromises.Root, file)}: {line.Trim()}");
+        select $"{Path.GetRelativePath(Tree.Root, file)}: {line.Trim()}");
 
     private static string Read(string page) => File.ReadAllText(Path.Combine(Folder, page));
 }

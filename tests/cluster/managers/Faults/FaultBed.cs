@@ -1,7 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.ClusterTests.Managers.Faults;
 

@@ -4,8 +4,9 @@ using System.Globalization;
 using System.Net;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Contracts;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.ClusterTests.Managers.Faults;
 

@@ -1,4 +1,5 @@
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.UnitTests.Daemon.Configuration;
 
@@ -6,7 +7,7 @@ namespace OverlayNet.UnitTests.Daemon.Configuration;
 /// work and the package's test.</summary>
 public sealed class PackagedConfigurationTests
 {
-    private static readonly string[] Lines = File.ReadAllLines(Path.Combine(Root(), "tools", "packaging", "overlaynetd.yaml"));
+    private static readonly string[] Lines = File.ReadAllLines(Path.Combine(Tree.Root, "tools", "packaging", "overlaynetd.yaml"));
 
     [Fact]
     public void Every_line_of_it_can_be_commented_in()
@@ -26,13 +27,5 @@ public sealed class PackagedConfigurationTests
         {
             File.Delete(file);
         }
-    }
-
-    private static string Root()
-    {
-        var directory = new DirectoryInfo(AppContext.BaseDirectory);
-        while (!File.Exists(Path.Combine(directory!.FullName, "OverlayNet.sln")))
-            directory = directory.Parent;
-        return directory.FullName;
     }
 }

@@ -1,5 +1,5 @@
 using OverlayNet.Daemon.Configuration;
-using OverlayNet.UnitTests.Promises;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.UnitTests.Daemon.Configuration;
 
@@ -29,7 +29,7 @@ public sealed class PortClashTests
     public void The_examples_port_is_free_on_any_address(string file)
     {
         var example = System.Text.RegularExpressions.Regex.Match(
-            File.ReadAllText(Path.Combine(FilePromises.Root, file)), @"metrics\.listen: \S+:(\d+)");
+            File.ReadAllText(Path.Combine(Tree.Root, file)), @"metrics\.listen: \S+:(\d+)");
 
         Assert.Empty(Clashes($"--metrics-listen 0.0.0.0:{example.Groups[1].Value}"));
     }

@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using OverlayNet.Kernel.Loops;
+using OverlayNet.TestHarness;
 
 namespace OverlayNet.UnitTests.Kernel.Loops;
 
@@ -17,16 +18,12 @@ public sealed partial class BareLoopTests
     [Fact]
     public void Nothing_runs_in_the_background_on_its_own()
     {
-        var root = new DirectoryInfo(AppContext.BaseDirectory);
-        while (!File.Exists(Path.Combine(root!.FullName, "OverlayNet.sln")))
-            root = root.Parent;
-
         var bare = Projects.SelectMany(
-            project => Directory.EnumerateFiles(Path.Combine(root.FullName, project), "*.cs", SearchOption.AllDirectories))
-            .Select(file => Path.GetRelativePath(root.FullName, file))
+            project => Directory.EnumerateFiles(Path.Combine(Tree.Root, project), "*.cs", SearchOption.AllDirectories))
+            .Select(file => Path.GetRelativePath(Tree.Root, file))
             .Where(file => !file.Contains("/obj/", StringComparison.Ordinal) && !Others.Contains(file))
             .SelectMany(
-                file => File.ReadLines(Path.Combine(root.FullName, file)).Select(
+                file => File.ReadLines(Path.Combine(Tree.Root, file)).Select(
                     (line, index) => (File: file, Number: index + 1, Line: line)))
             .Where(entry => Bare().IsMatch(entry.Line))
             .Select(entry => $"{entry.File}:{entry.Number}: {entry.Line.Trim()}");

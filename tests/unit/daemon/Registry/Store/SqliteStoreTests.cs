@@ -1,6 +1,7 @@
 using System.Text;
 using Microsoft.Data.Sqlite;
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.UnitTests.Daemon.Registry.Store;
 
