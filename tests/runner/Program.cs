@@ -5,9 +5,9 @@ using OverlayNet.TestRunner.Scheduling;
 namespace OverlayNet.TestRunner;
 
 /// <summary>
-/// Started by tools/test in the source tree, which has checked the command line and compiled the tests. Arguments: the seconds spent on
-/// packages and on compiling, a directory for results, then <c>default</c>, <c>all [SELECTOR...]</c> or <c>soak NAME</c>, with
-/// <c>--list</c> or <c>--resume</c>.
+/// Started by tools/test in the source tree, which has checked the command line and compiled the tests. Arguments: the seconds that
+/// this took, a directory for results, the kinds of tests that were compiled, the option for tools/build, and then the mode with its
+/// selectors, <c>--list</c> or <c>--resume</c>.
 /// </summary>
 internal static class Program
 {
@@ -15,13 +15,14 @@ internal static class Program
 
     private static int Main(string[] arguments)
     {
-        var (packages, compiling, directory) = (Seconds(arguments[0]), Seconds(arguments[1]), Path.GetFullPath(arguments[2]));
-        var (mode, selectors) = (arguments[3], arguments[4..].Where(word => !word.StartsWith('-')).ToArray());
+        var (preparing, directory) = (Seconds(arguments[0]), Path.GetFullPath(arguments[1]));
+        var (kinds, buildOption) = (arguments[2].Split(' '), arguments[3]);
+        var (mode, selectors) = (arguments[4], arguments[5..].Where(word => !word.StartsWith('-')).ToArray());
         var assemblies = new TestAssemblies(Environment.CurrentDirectory);
         List<Test> tests;
         try
         {
-            tests = Select(assemblies, mode, selectors);
+            tests = Select(assemblies.List(kinds), mode, selectors);
         }
         catch (UsageException e)
         {
@@ -34,12 +35,10 @@ internal static class Program
             return 0;
         }
 
-        var reporter = new Reporter(Console.Out, TimeProvider.System, packages + compiling);
+        var reporter = new Reporter(Console.Out, TimeProvider.System, preparing);
         var journal = new Journal(Path.Combine(directory, "passed.jsonl"), arguments.Contains("--resume"));
-        var jobs = Job.Group(SkipPassed(tests, journal, reporter));
-        // The default tier has its order. Elsewhere a large group that starts late would be the last to end.
-        if (mode != "default")
-            jobs = [.. jobs.OrderByDescending(job => job.Cases)];
+        var jobs = Durations.LongestFirst(Job.Group(SkipPassed(tests, journal, reporter)),
+            Durations.Parse(File.ReadLines(Path.Combine("tests", Durations.FileName))));
         reporter.Line($"running {jobs.Sum(job => job.Cases)} test cases in {jobs.Count} groups");
         // A soak test may well be silent for hours.
         var scheduler = new Scheduler(assemblies.CommandOf, directory, mode == "soak" ? null : MaxSilence, journal, reporter,
@@ -49,11 +48,11 @@ internal static class Program
         using var onTerminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Interrupt);
         using var onHangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Interrupt);
         // The native compiler mostly uses one processor. If the unit tests slowed it down, it would run alone at the end.
-        string[] build = ["nice", "-n", "-3", "tools/build", "--strict"];
+        string[] build = ["nice", "-n", "-3", "tools/build", buildOption];
         scheduler.Run(jobs, jobs.Exists(job => job.Kind != Test.Unit) ? build : null, interrupted.Token);
         if (mode == "soak")
             File.WriteAllLines(Path.Combine(directory, "soak.md"), SoakReport.Lines(reporter.Results));
-        reporter.Summary([("packages", packages), ("compiling", compiling), .. scheduler.Phases], directory);
+        reporter.Summary([("installing and compiling", preparing), .. scheduler.Phases], directory);
         return reporter.Succeeded ? 0 : 1;
 
         void Interrupt(PosixSignalContext context)
@@ -63,14 +62,11 @@ internal static class Program
         }
     }
 
-    private static List<Test> Select(TestAssemblies assemblies, string mode, string[] selectors) => (mode, selectors) switch
+    private static List<Test> Select(List<Test> tests, string mode, string[] selectors) => mode switch
     {
-        ("default", _) => Selection.Of(assemblies.List(TestAssemblies.Kinds), Selection.ReadTier(File.ReadLines("tests/default-tier.txt"))),
-        ("soak", _) => Selection.OfSoak(assemblies.List(TestAssemblies.Kinds), selectors[0]),
-        // Then only that project was compiled.
-        (_, [_, ..]) when selectors.All(selector => selector.Split('/')[0].Equals(Test.Unit, StringComparison.OrdinalIgnoreCase)) =>
-            Selection.Of(assemblies.List([Test.Unit]), selectors),
-        _ => Selection.Of(assemblies.List(TestAssemblies.Kinds), selectors),
+        "default" or "release" => Selection.Of(tests, Selection.ReadTier(File.ReadLines($"tests/{mode}-tier.txt"))),
+        "soak" => Selection.OfSoak(tests, selectors[0]),
+        _ => Selection.Of(tests, selectors),
     };
 
     /// <summary>Counts what passed in the run that is resumed.</summary>

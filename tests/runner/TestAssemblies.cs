@@ -8,9 +8,6 @@ namespace OverlayNet.TestRunner;
 /// <summary>The compiled test projects of a source tree.</summary>
 internal sealed class TestAssemblies(string root)
 {
-    /// <summary>In the order in which they start: guests and container runtimes have the longest jobs.</summary>
-    public static readonly string[] Kinds = [Test.Unit, Test.Guest, "runtimes", "cluster"];
-
     /// <summary>Starts the assembly as a <see cref="TestHost"/>; its path is the last word.</summary>
     public IReadOnlyList<string> CommandOf(string kind)
     {

@@ -8,11 +8,13 @@ export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 export DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0
 
 # One compiler server compiles all projects, so the compiler and its analyzers are loaded and JIT-compiled once. It is this build's own
-# and is stopped afterwards. The compilers keep most of what they allocate, so they collect only every 256 MB, in the foreground.
+# and is stopped afterwards, unless OVERLAYNET_COMPILER_SERVER names one to keep; that one exits after ten idle minutes.
+# The compilers keep most of what they allocate, so they collect only every 256 MB, in the foreground.
 msbuild() {
-    local server=overlaynet-$$-$RANDOM code=0 sdk
+    local server=${OVERLAYNET_COMPILER_SERVER:-overlaynet-$$-$RANDOM} code=0 sdk
     DOTNET_gcConcurrent=0 DOTNET_gcServer=0 DOTNET_GCgen0size=10000000 \
         dotnet msbuild -nologo -p:UseSharedCompilation=true -p:SharedCompilationId="$server" "$@" || code=$?
+    [ -z "${OVERLAYNET_COMPILER_SERVER:-}" ] || return "$code"
     sdk=$(dirname "$(readlink -f "$(command -v dotnet)")")/sdk/$(dotnet --version)
     dotnet exec "$sdk/Roslyn/bincore/VBCSCompiler.dll" -shutdown -pipename:"$server" >/dev/null 2>&1 || true
     return "$code"

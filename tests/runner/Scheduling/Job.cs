@@ -3,6 +3,8 @@ namespace OverlayNet.TestRunner.Scheduling;
 /// <summary>Tests that run in one process: a class, the classes that share a fixture, or the unit tests.</summary>
 internal sealed record Job(string Name, IReadOnlyList<Test> Tests)
 {
+    private const double MinIdle = 0.25, MinIdleForTiming = 0.7;
+
     public string Kind => Tests[0].Kind;
 
     public bool Timing => Tests.Any(test => test.Method.Timing);
@@ -14,18 +16,21 @@ internal sealed record Job(string Name, IReadOnlyList<Test> Tests)
 
     /// <summary>
     /// The first of the waiting jobs that may start beside the running ones. Most jobs wait more than they compute, so two share a
-    /// processor. Those that depend on timers come last, one a processor, and only beside each other.
+    /// processor, and more while the machine stays partly idle. Those that depend on timers come last, only beside each other, and need
+    /// more idle time.
     /// </summary>
-    /// <param name="programsBuilt">Only unit tests run without the native programs.</param>
+    /// <param name="programsBuilt">Only unit tests run without the programs.</param>
+    /// <param name="idle">See <see cref="IdleTime.Sample"/>.</param>
     /// <returns>Null: none may.</returns>
-    public static Job? Next(IReadOnlyList<Job> waiting, IReadOnlyCollection<Job> running, int processors, bool programsBuilt)
+    public static Job? Next(IReadOnlyList<Job> waiting, IReadOnlyCollection<Job> running, int processors, bool programsBuilt, double idle)
     {
         // Unit tests keep all processors busy by themselves.
         if (!programsBuilt || running.Any(job => job.Kind == Test.Unit))
             return waiting.FirstOrDefault(job => job.Kind == Test.Unit);
         if (waiting.FirstOrDefault(job => !job.Timing) is { } ordinary)
-            return running.Count < 2 * processors ? ordinary : null;
-        return waiting.Count > 0 && running.Count < processors && running.All(job => job.Timing) ? waiting[0] : null;
+            return running.Count < (idle >= MinIdle ? 5 : 2) * processors ? ordinary : null;
+        var fits = running.Count < (idle >= MinIdleForTiming ? 2 : 1) * processors;
+        return waiting.Count > 0 && fits && running.All(job => job.Timing) ? waiting[0] : null;
     }
 
     private static string NameOf(Test test) =>

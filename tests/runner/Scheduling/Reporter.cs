@@ -45,7 +45,8 @@ internal sealed class Reporter(TextWriter output, TimeProvider time, TimeSpan be
         _failures.Add((job, happened));
     }
 
-    public void JobEnded(RunningJob job) => Line($"{job.Job.Name}: {Counts(job.Events)} in {job.Elapsed.TotalSeconds:0} s");
+    public void JobEnded(Duration took, IReadOnlyList<TestEvent> events) =>
+        Line($"{took.Group}: {Counts(events)} in {took.Seconds:0} s, {took.CpuSeconds:0} s of CPU");
 
     /// <summary>Prints a line if none was printed for <see cref="ProgressInterval"/>.</summary>
     public void Progress(int jobsLeft, IEnumerable<string> running)

@@ -1,3 +1,4 @@
+using System.Globalization;
 using OverlayNet.TestRunner.Host;
 
 namespace OverlayNet.TestRunner.Scheduling;
@@ -6,6 +7,7 @@ namespace OverlayNet.TestRunner.Scheduling;
 internal sealed class RunningJob : IDisposable
 {
     private readonly LoggedProcess _process;
+    private readonly string _cpuFile;
     private readonly ResultsFile _results;
     private readonly TimeProvider _time;
     private readonly List<TestEvent> _events = [];
@@ -21,14 +23,18 @@ internal sealed class RunningJob : IDisposable
         File.WriteAllLines($"{stem}.methods", job.Tests.Select(test => test.Method.FullName));
         File.Delete($"{stem}.results");
         _results = new ResultsFile($"{stem}.results");
+        _cpuFile = $"{stem}.cpu";
+        File.Delete(_cpuFile);
         _process = new LoggedProcess($"{stem}.log", Path.GetDirectoryName(command[^1])!,
-            [.. command, "run", $"{stem}.methods", $"{stem}.results"]);
+            [Path.Combine(AppContext.BaseDirectory, "cpu-time"), _cpuFile, .. command, "run", $"{stem}.methods", $"{stem}.results"]);
         _started = _lastEvent = time.GetTimestamp();
     }
 
     public Job Job { get; }
 
-    public TimeSpan Elapsed => _time.GetElapsedTime(_started);
+    /// <summary>The CPU time is 0 until it has ended, and if it had to be killed.</summary>
+    public Duration Duration => new(Job.Name, Job.Cases, _time.GetElapsedTime(_started).TotalSeconds,
+        File.Exists(_cpuFile) ? double.Parse(File.ReadAllText(_cpuFile), CultureInfo.InvariantCulture) : 0);
 
     public bool Ended { get; private set; }
 

@@ -9,15 +9,17 @@ namespace OverlayNet.TestRunner.Scheduling;
 internal sealed class Scheduler(Func<string, IReadOnlyList<string>> commandOf, string directory, TimeSpan? maxSilence, Journal journal,
     Reporter reporter, TimeProvider time)
 {
-    private const string Build = "native programs";
+    private const string Build = "programs";
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
     private readonly List<RunningJob> _running = [];
     private readonly List<(string Name, TimeSpan Took)> _phases = [];
+    private readonly List<Duration> _durations = [];
+    private readonly IdleTime _idle = new(Environment.ProcessorCount, IdleTime.MachineBusySeconds, time);
 
     /// <summary>How long the parts of the run took.</summary>
     public IReadOnlyList<(string Name, TimeSpan Took)> Phases => _phases;
 
-    /// <param name="buildPrograms">Compiles the native programs, while the unit tests run; null: no job needs them.</param>
+    /// <param name="buildPrograms">Builds the programs under test, while the unit tests run; null: no job needs them.</param>
     /// <param name="interrupted">Stops the running jobs and starts no more.</param>
     public void Run(IEnumerable<Job> jobs, IReadOnlyList<string>? buildPrograms, CancellationToken interrupted)
     {
@@ -42,11 +44,7 @@ internal sealed class Scheduler(Func<string, IReadOnlyList<string>> commandOf, s
                     waiting.RemoveAll(job => job.Kind != Test.Unit);
                 }
             }
-            while (Job.Next(waiting, _running.ConvertAll(running => running.Job), Environment.ProcessorCount, !building) is { } job)
-            {
-                waiting.Remove(job);
-                _running.Add(new RunningJob(job, commandOf(job.Kind), directory, time));
-            }
+            StartJobs(waiting, programsBuilt: !building);
             Collect();
             reporter.Progress(waiting.Count, [.. building ? [Build] : (string[])[], .. _running.Select(running => running.Job.Name)]);
             interrupted.WaitHandle.WaitOne(PollInterval);
@@ -58,6 +56,17 @@ internal sealed class Scheduler(Func<string, IReadOnlyList<string>> commandOf, s
         Interrupt(waiting.Count);
     }
 
+    private void StartJobs(List<Job> waiting, bool programsBuilt)
+    {
+        while (Job.Next(waiting, _running.ConvertAll(running => running.Job), Environment.ProcessorCount, programsBuilt, _idle.Sample())
+            is { } job)
+        {
+            waiting.Remove(job);
+            _running.Add(new RunningJob(job, commandOf(job.Kind), directory, time));
+            _idle.Reset();
+        }
+    }
+
     private void Collect()
     {
         foreach (var running in _running.ToList())
@@ -67,7 +76,9 @@ internal sealed class Scheduler(Func<string, IReadOnlyList<string>> commandOf, s
             if (!running.Ended)
                 continue;
             journal.Record(running.Job, running.Events);
-            reporter.JobEnded(running);
+            _durations.Add(running.Duration);
+            File.WriteAllLines(Path.Combine(directory, Durations.FileName), Durations.Format(_durations));
+            reporter.JobEnded(_durations[^1], running.Events);
             running.Dispose();
             _running.Remove(running);
         }

@@ -26,6 +26,23 @@ public sealed class RunTests : IDisposable
     }
 
     [Fact]
+    public void A_groups_CPU_time_includes_a_process_whose_parent_has_exited()
+    {
+        // The orphan computes until the kernel stops it after one second of CPU time.
+        const string orphan = """
+            pid=$( (ulimit -t 1; while :; do :; done) >/dev/null & echo $!)
+            while kill -0 $pid; do sleep 0.05; done
+
+            """;
+
+        Assert.True(Run(orphan + Report("First", "Passed") + Report("Second", "Passed")));
+
+        var took = Assert.Single(Durations.Parse(File.ReadLines(_directory.File(Durations.FileName))));
+        Assert.Equal(("cluster/area/OneTests", 2), (took.Group, took.Cases));
+        Assert.InRange(took.CpuSeconds, 1, double.MaxValue);
+    }
+
+    [Fact]
     public void A_failure_is_printed_with_its_message_while_its_process_still_runs()
     {
         var time = new ManualTime();

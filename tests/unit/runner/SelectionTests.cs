@@ -54,10 +54,10 @@ public sealed class SelectionTests
     {
         var jobs = Job.Group([Answers, UnitDns]);
 
-        Assert.Same(jobs[1], Job.Next(jobs, [], processors: 2, programsBuilt: false));
-        Assert.Null(Job.Next([jobs[0]], [], processors: 2, programsBuilt: false));
-        Assert.Null(Job.Next([jobs[0]], [jobs[1]], processors: 2, programsBuilt: true));
-        Assert.Same(jobs[0], Job.Next([jobs[0]], [], processors: 2, programsBuilt: true));
+        Assert.Same(jobs[1], Job.Next(jobs, [], processors: 2, programsBuilt: false, idle: 1));
+        Assert.Null(Job.Next([jobs[0]], [], processors: 2, programsBuilt: false, idle: 1));
+        Assert.Null(Job.Next([jobs[0]], [jobs[1]], processors: 2, programsBuilt: true, idle: 1));
+        Assert.Same(jobs[0], Job.Next([jobs[0]], [], processors: 2, programsBuilt: true, idle: 1));
     }
 
     [Fact]
@@ -71,7 +71,50 @@ public sealed class SelectionTests
         Assert.Same(timing, Next([timing], timing));
         Assert.Null(Next([timing], timing, timing));
 
-        static Job? Next(Job[] waiting, params Job[] running) => Job.Next(waiting, running, processors: 2, programsBuilt: true);
+        static Job? Next(Job[] waiting, params Job[] running) => Job.Next(waiting, running, processors: 2, programsBuilt: true, idle: 0);
+    }
+
+    [Theory]
+    [InlineData(false, 0.2, 4)]
+    [InlineData(false, 0.3, 10)]
+    [InlineData(true, 0.6, 2)]
+    [InlineData(true, 0.8, 4)]
+    public void More_jobs_start_while_the_processors_are_idle(bool timing, double idle, int limit)
+    {
+        var jobs = Job.Group([timing ? Lease : Answers]);
+        List<Job> running = [];
+
+        while (running.Count <= limit && Job.Next(jobs, running, processors: 2, programsBuilt: true, idle) is { } job)
+            running.Add(job);
+
+        Assert.Equal(limit, running.Count);
+    }
+
+    [Fact]
+    public void Idle_time_is_measured_over_a_whole_window_after_the_last_start()
+    {
+        var (time, busy) = (new ManualTime(), 0.0);
+        var idle = new IdleTime(processors: 2, () => busy, time);
+        double After(double seconds, double cpuSeconds)
+        {
+            time.Advance(TimeSpan.FromSeconds(seconds));
+            busy += cpuSeconds;
+            return idle.Sample();
+        }
+
+        Assert.Equal([0, 0, 0.75, 0], [After(0, 0), After(2, 0), After(1, 1.5), After(3, 7)]);
+        idle.Reset();
+        Assert.Equal([0, 1], [After(3, 0), After(3, 0)]);
+    }
+
+    [Fact]
+    public void Groups_without_a_record_start_first_and_then_the_longest_in_proportion_to_the_selected_cases()
+    {
+        var recorded = Durations.Parse(Durations.Format(
+            [new("cluster/web", 20, 300, 9), new("cluster/dns/AnswerTests", 1, 40, 2), new("cluster/vrrp/LeaseTests", 1, 20, 1)]));
+
+        Assert.Equal(["guest/SmokeTests", "cluster/dns/AnswerTests", "cluster/web", "cluster/vrrp/LeaseTests"],
+            Durations.LongestFirst(Job.Group([Lease, Names, Traffic, Answers, Boots]), recorded).Select(job => job.Name));
     }
 
     internal static Test Make(string kind, string name, string? shared = null, bool timing = false, bool soak = false) =>
