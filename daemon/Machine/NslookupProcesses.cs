@@ -6,16 +6,19 @@ namespace OverlayNet.Daemon.Machine;
 /// <summary>Finds a running <c>nslookup</c>, for <see cref="Dns.DnsServerOptions.IsNslookupRunning"/>.</summary>
 internal sealed class NslookupProcesses
 {
-    // It has only just started, so it is among the newest processes.
-    private const int MaxProcesses = 48;
+    // It is among the newest processes, but a container's first process gets its ID seconds before it runs its command.
+    private const int MaxProcesses = 512;
     private volatile Newest? _newest;
 
     /// <param name="namespaces">Paths of network namespaces.</param>
     /// <param name="name">One of the process's arguments.</param>
-    public bool IsRunning(IEnumerable<string> namespaces, string name) => NewestProcesses()
-        // Unlike cmdline, comm can be read while a process is stuck in the kernel.
-        .Any(pid => Read($"/proc/{pid}/comm") is "nslookup\n" or "busybox\n" && Asks(Read($"/proc/{pid}/cmdline").Split('\0'), name)
-            && namespaces.Any(netns => NamespaceKey.AreSame(netns, $"/proc/{pid}/ns/net")));
+    public bool IsRunning(IEnumerable<string> namespaces, string name)
+    {
+        var keys = namespaces.Select(NamespaceKey.Of).ToHashSet();
+        // The cheapest question first. Unlike cmdline, comm can be read while a process is stuck in the kernel.
+        return keys.Count > 0 && NewestProcesses().Any(pid => keys.Contains(NamespaceKey.Of($"/proc/{pid}/ns/net"))
+            && Read($"/proc/{pid}/comm") is "nslookup\n" or "busybox\n" && Asks(Read($"/proc/{pid}/cmdline").Split('\0'), name));
+    }
 
     /// <summary>BusyBox splits its options at '=' in place, so a name cannot be told from an option's value.</summary>
     internal static bool Asks(string[] command, string name) =>

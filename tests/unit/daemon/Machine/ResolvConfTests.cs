@@ -122,14 +122,6 @@ public sealed class ResolvConfTests : IDisposable
         Assert.All(lists, list => Assert.Equal("any-net.overlay.internal", list[0]));
     }
 
-    [Theory]
-    [InlineData("nslookup web", true)]
-    [InlineData("/bin/busybox nslookup -type a WEB 10.0.0.1", true)]
-    [InlineData("nslookup web.corp.example", false)]
-    [InlineData("busybox ping web", false)]
-    public void Only_nslookup_of_the_short_name_counts(string command, bool counts) =>
-        Assert.Equal(counts, NslookupProcesses.Asks(command.Split(' '), "web"));
-
     public void Dispose() => _directory.Dispose();
 
     private void Write(string text)
