@@ -1,8 +1,8 @@
 namespace OverlayNet.ClusterTests;
 
 /// <summary>
-/// For tests that depend on timers firing on time, such as a lease of 700 ms. tools/test runs them last, one a processor and only beside
-/// each other; <c>dotnet test</c> runs them one after the other.
+/// For tests that depend on timers firing on time, such as a lease of 700 ms. tools/test runs them last, and only beside each other;
+/// <c>dotnet test</c> runs them one after the other.
 /// </summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
 [Trait("Category", "Timing")]

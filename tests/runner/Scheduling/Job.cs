@@ -11,6 +11,9 @@ internal sealed record Job(string Name, IReadOnlyList<Test> Tests)
 
     public int Cases => Tests.Sum(test => test.Method.Cases);
 
+    /// <summary>A guest keeps a processor busy, and exceeds its timeouts when it has to share one.</summary>
+    private int Weight => Kind == Test.Guest ? 2 : 1;
+
     /// <summary>In the order of their first tests.</summary>
     public static List<Job> Group(IEnumerable<Test> tests) => [.. tests.GroupBy(NameOf).Select(group => new Job(group.Key, [.. group]))];
 
@@ -28,7 +31,7 @@ internal sealed record Job(string Name, IReadOnlyList<Test> Tests)
         if (!programsBuilt || running.Any(job => job.Kind == Test.Unit))
             return waiting.FirstOrDefault(job => job.Kind == Test.Unit);
         if (waiting.FirstOrDefault(job => !job.Timing) is { } ordinary)
-            return running.Count < (idle >= MinIdle ? 5 : 2) * processors ? ordinary : null;
+            return running.Sum(job => job.Weight) + ordinary.Weight <= (idle >= MinIdle ? 5 : 2) * processors ? ordinary : null;
         var fits = running.Count < (idle >= MinIdleForTiming ? 2 : 1) * processors;
         return waiting.Count > 0 && fits && running.All(job => job.Timing) ? waiting[0] : null;
     }

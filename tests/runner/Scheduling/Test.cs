@@ -5,7 +5,7 @@ namespace OverlayNet.TestRunner.Scheduling;
 /// <summary>A test method and the kind of tests (the project) that it belongs to.</summary>
 internal sealed record Test(string Kind, TestMethod Method)
 {
-    public const string Unit = "unit";
+    public const string Unit = "unit", Guest = "guest";
 
     /// <summary>
     /// Kind, namespaces below the project's, class and method: <c>cluster/dns/KernelAnswersTests/Names_are_answered</c>. Namespaces are

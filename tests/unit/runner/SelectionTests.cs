@@ -74,6 +74,18 @@ public sealed class SelectionTests
         static Job? Next(Job[] waiting, params Job[] running) => Job.Next(waiting, running, processors: 2, programsBuilt: true, idle: 0);
     }
 
+    [Fact]
+    public void A_guest_has_a_processor_to_itself()
+    {
+        var (guest, plain) = (Job.Group([Boots])[0], Job.Group([Answers])[0]);
+
+        Assert.Same(guest, Next(guest, plain, plain));
+        Assert.Null(Next(guest, plain, plain, plain));
+        Assert.Null(Next(plain, guest, guest));
+
+        static Job? Next(Job waiting, params Job[] running) => Job.Next([waiting], running, processors: 2, programsBuilt: true, idle: 0);
+    }
+
     [Theory]
     [InlineData(false, 0.2, 4)]
     [InlineData(false, 0.3, 10)]
