@@ -39,12 +39,15 @@ public sealed class ModelTests(ITestOutputHelper output)
     public void Half_an_hour_with_floating_VIPs_agrees_with_the_model() =>
         Run(TimeSpan.FromMinutes(45), "--floating-vips", "--duration", "1800", "--min-count", "5", "--quiet");
 
+    [Fact]
+    public void A_longer_sequence_agrees_with_the_model() => RunLonger("14");
+
     [Theory]
-    [InlineData("14")]
+    [Trait("Category", "Soak")]
     [InlineData("15")]
     [InlineData("16")]
     [InlineData("17")]
-    public void A_longer_sequence_agrees_with_the_model(string seed) => Run(TimeSpan.FromMinutes(10), "--seed", seed, "--steps", "80");
+    public void Further_longer_sequences_agree_with_the_model(string seed) => RunLonger(seed);
 
     [Fact]
     [Trait("Category", "Soak")]
@@ -62,6 +65,8 @@ public sealed class ModelTests(ITestOutputHelper output)
     [InlineData("3")]
     public void Half_an_hour_of_outages_rollbacks_and_restores_agrees_with_the_model(string managers) =>
         Run(TimeSpan.FromMinutes(75), "--lifecycle", managers, "--duration", "1800", "--min-count", "5", "--quiet");
+
+    private void RunLonger(string seed) => Run(TimeSpan.FromMinutes(10), "--seed", seed, "--steps", "80");
 
     private string Run(TimeSpan timeout, params string[] arguments)
     {

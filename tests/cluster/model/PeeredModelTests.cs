@@ -6,16 +6,12 @@ namespace OverlayNet.ClusterTests.Model;
 /// <summary>Runs the model-based test of two peered clusters; see docs/internals/model-test.md.</summary>
 public sealed class PeeredModelTests(ITestOutputHelper output)
 {
-    [Theory]
-    [InlineData("1")]
-    [InlineData("2")]
-    public void Two_clusters_leak_nothing_and_reach_no_wrong_service(string seed)
-    {
-        var printed = ModelProgram.RunPeered(TimeSpan.FromMinutes(15), "--seed", seed, "--steps", "50").Succeeded().Output;
+    [Fact]
+    public void Two_clusters_leak_nothing_and_reach_no_wrong_service() => RunFiftySteps(seed: "1");
 
-        output.WriteLine(printed);
-        Assert.Matches(@"[1-9]\d* encrypted, [1-9]\d* public, 0 readable, 0 missed; probes: [1-9]\d* answers, 0 wrong", printed);
-    }
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void A_second_seed_leaks_nothing_and_reaches_no_wrong_service() => RunFiftySteps(seed: "2");
 
     [Fact]
     public void Without_the_guard_the_capture_reads_private_requests()
@@ -32,4 +28,12 @@ public sealed class PeeredModelTests(ITestOutputHelper output)
     public void Half_an_hour_on_a_new_seed_leaks_nothing_and_reaches_no_wrong_service() =>
         output.WriteLine(ModelProgram.RunPeered(TimeSpan.FromMinutes(75), "--duration", "1800", "--min-count", "5", "--quiet")
             .Succeeded().Output);
+
+    private void RunFiftySteps(string seed)
+    {
+        var printed = ModelProgram.RunPeered(TimeSpan.FromMinutes(15), "--seed", seed, "--steps", "50").Succeeded().Output;
+
+        output.WriteLine(printed);
+        Assert.Matches(@"[1-9]\d* encrypted, [1-9]\d* public, 0 readable, 0 missed; probes: [1-9]\d* answers, 0 wrong", printed);
+    }
 }

@@ -9,6 +9,10 @@ namespace OverlayNet.GuestTests.Tunnel;
 public sealed class KernelTunnelTests(ITestOutputHelper output)
 {
     [Fact]
+    public void No_kind_of_fault_leaves_anything_readable() => output.WriteLine(TunnelFaults.RunEachKind(seed: 25));
+
+    [Fact]
+    [Trait("Category", "Soak")]
     public void Ten_schedules_of_faults_leave_nothing_readable() => output.WriteLine(TunnelFaults.Run(10, seed: 25));
 
     [Fact]
@@ -16,7 +20,7 @@ public sealed class KernelTunnelTests(ITestOutputHelper output)
     {
         using var world = new EncryptedCluster(2, underlayFamily: 6);
 
-        var report = world.Manager.CliJson("tunnel", "ls");
+        var report = world.Manager.Get("/v1/tunnel");
 
         Assert.False((bool)report["userspace"]!);
         Assert.EndsWith($"{report["peers"]![0]!["publicKey"]}\t[2001:db8:2::2]:7374",
@@ -25,6 +29,7 @@ public sealed class KernelTunnelTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Soak")]
     public void Rotating_the_keys_of_two_gateways_loses_no_datagram() => Gateways.RotateKeysWithoutLoss(onBothSides: true);
 
     [Fact]

@@ -54,6 +54,7 @@ public sealed class IpvsConformanceTests() : BalancerConformance(new IpvsBalance
     }
 }
 
-/// <inheritdoc cref="IpvsConformanceTests"/>
+/// <summary>The suite of <c>cluster/vip/NftConformanceTests</c> on a second kernel.</summary>
+[Trait("Category", "Soak")]
 [Trait(GuestKernel.Needs, GuestKernel.Speed)]
 public sealed class NftConformanceTests() : BalancerConformance(new NftBalancer());

@@ -11,17 +11,23 @@ public sealed class TunnelFaults
 
     private TunnelFaults(EncryptedCluster world, int seed) => (_world, _random, _address) = (world, new(seed), world.Server.Node.Address);
 
+    /// <summary>Every kind has its turn, and a random one strikes before it has healed.</summary>
     /// <returns>What the judge saw.</returns>
-    public static string Run(int schedules, int seed)
+    public static string Run(int schedules, int seed) => Run(schedules, seed, (schedule, random) => random.Next(Kinds));
+
+    /// <summary>Each kind once, in pairs.</summary>
+    /// <returns>What the judge saw.</returns>
+    public static string RunEachKind(int seed) => Run(Kinds / 2, seed, (schedule, _) => schedule + (Kinds / 2));
+
+    private static string Run(int schedules, int seed, Func<int, Random, int> secondKind)
     {
         using var world = new EncryptedCluster(3);
         var faults = new TunnelFaults(world, seed);
         world.Send();
         for (var schedule = 0; schedule < schedules; schedule++)
         {
-            // Every kind has its turn, and another strikes before it has healed.
             faults.Strike(schedule % Kinds);
-            faults.Strike(faults._random.Next(Kinds));
+            faults.Strike(secondKind(schedule, faults._random));
             world.UntilEcho();
             Assert.True(world.Judge.Readable == 0, $"readable packets after schedule {schedule} of seed {seed}");
         }
