@@ -27,7 +27,8 @@
 #   DIR/nodes/N/environment (variables of the daemon, NAME=VALUE a line; optional), DIR/nodes/N/programs (where its daemon is, when
 #   it is another release; optional), DIR/nodes/N/mac (while it is off), DIR/nodes/N/saved-disk/,
 #   DIR/processes/NAME.{pid,log}, DIR/containers.
-# OVERLAYNET_OUT is where overlaynetd and overlaynet are (default: out/ of this tree).
+# OVERLAYNET_OUT is where overlaynetd and overlaynet are (default: out/ of this tree). OVERLAYNET_DAEMON_ENVIRONMENT has variables for
+# every daemon: NAME=VALUE, separated by spaces.
 # Daemons run with the umask, capabilities and environment of the package's unit (unit-exec). PATH is systemd's, or the caller's when
 # this file is sourced.
 
@@ -154,7 +155,8 @@ cluster_start() {
     local deadline=$((SECONDS + 120))
     prefix=$(cluster_prefix "$dir")
     rm -f "$node/api.sock"
-    [ ! -e "$node/environment" ] || mapfile -t environment <"$node/environment"
+    read -ra environment <<<"${OVERLAYNET_DAEMON_ENVIRONMENT:-}"
+    [ ! -e "$node/environment" ] || mapfile -t -O ${#environment[@]} environment <"$node/environment"
     if [ -e "$node/programs" ]; then
         out=$(cat "$node/programs")
         # About the unit's CPUWeight, with or without the scheduler's autogroups.

@@ -10,6 +10,9 @@ public sealed class ProductionConditionsTests
 {
     private static readonly string Unit = Path.Combine(Tree.Root, "tools/packaging/overlaynetd.service");
 
+    // Without what tools/test adds to save time.
+    static ProductionConditionsTests() => Environment.SetEnvironmentVariable("OVERLAYNET_DAEMON_ENVIRONMENT", null);
+
     [Fact]
     public void The_daemon_has_the_units_capabilities_umask_and_environment_and_clients_are_not_root()
     {
@@ -183,7 +186,7 @@ public sealed class ProductionConditionsTests
         second.Start();
         Cluster.Script("form", cluster.Directory);
         Assert.Contains("the API needs this port", first.TryCli("doctor").Output, StringComparison.Ordinal);
-        Assert.DoesNotContain("metrics.listen", second.CliJson("status")["parts"]!.ToJsonString(), StringComparison.Ordinal);
+        Assert.DoesNotContain("metrics.listen", second.Status()["parts"]!.ToJsonString(), StringComparison.Ordinal);
 
         Assert.Contains("etcd cannot listen: tcp port 7379 is held by overlaynetd", first.TryCli("node", "promote", second.Name).Error);
         // A node that is down cannot be checked.
