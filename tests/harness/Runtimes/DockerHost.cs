@@ -86,7 +86,7 @@ public sealed class DockerHost : IDisposable
     public void BeforeRuntime(string command)
     {
         // /run may be mounted noexec, so the script lies beside the tests and this is a link.
-        var script = Path.Combine(AppContext.BaseDirectory, $"{HookedRuntime}-{Node.Name}");
+        var script = Path.Combine(AppContext.BaseDirectory, $"{HookedRuntime}-{Node.Netns}");
         File.WriteAllText(script, $"#!/bin/sh\ncase \" $* \" in *\" create \"*) {command} ;; esac\nexec runc \"$@\"\n");
         File.SetUnixFileMode(script, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         File.Delete(Path.Combine(Directory, HookedRuntime));

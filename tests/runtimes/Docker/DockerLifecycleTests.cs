@@ -8,10 +8,15 @@ namespace OverlayNet.RuntimeTests.Docker;
 public sealed class DockerLifecycleTests(DockerCluster cluster) : DockerLifecycleScenarios(cluster), IClassFixture<DockerCluster>;
 
 /// <summary>Traffic follows a container's health, pauses and stop signals. The containers run on the worker.</summary>
-public abstract class DockerLifecycleScenarios(DockerCluster cluster)
+public abstract class DockerLifecycleScenarios(DockerCluster cluster) : IDisposable
 {
-    private static readonly string[] Healthcheck = ["--health-cmd", "test -e /ready", "--health-interval", "1s", "--health-retries", "1"];
+    private const string Disposable = "test.checked";
+    private static readonly string[] Healthcheck =
+        ["--health-cmd", "test -e /ready", "--health-interval", "1s", "--health-retries", "1", "--label", Disposable];
     private readonly DockerHost _host = cluster.Hosts[1];
+
+    /// <summary>Each health check of a container that is left running would start three programs a second.</summary>
+    public void Dispose() => _host.TryRun(["rm", "--force", .. _host.Run("ps", "--quiet", "--filter", $"label={Disposable}").Lines]);
 
     [Fact]
     public void A_container_gets_traffic_only_while_it_is_healthy_and_neither_paused_nor_stopping()
