@@ -6,6 +6,7 @@ namespace OverlayNet.TestHarness;
 /// <summary>A node: a namespace on the underlay and the daemon in it.</summary>
 public sealed class ClusterNode
 {
+    private static readonly TimeSpan ApiTimeout = TimeSpan.FromSeconds(60);
     private readonly Cluster _cluster;
 
     internal ClusterNode(Cluster cluster, int index)
@@ -48,7 +49,7 @@ public sealed class ClusterNode
         }
     }
 
-    public string Id => field ??= (string)CliJson("status")["nodeId"]!;
+    public string Id => field ??= (string)Status()["nodeId"]!;
 
     public string NetworkNamespace(string network) => $"on-{Id[..6]}-{network}";
 
@@ -113,6 +114,29 @@ public sealed class ClusterNode
     public CommandResult Probe(string route) => TryCli("status", "--probe", route);
 
     public JsonNode CliJson(params IEnumerable<string> arguments) => JsonNode.Parse(Cli([.. arguments, "--json"]).Output)!;
+
+    /// <summary>Asks the API, which costs less than starting the CLI. Use this unless the CLI is under test.</summary>
+    /// <exception cref="HttpRequestException">The daemon does not run, or has refused.</exception>
+    public JsonNode Get(string path)
+    {
+        using var api = new NodeApi(this, ApiTimeout);
+        return api.Get(path).Body;
+    }
+
+    /// <returns>Null if the daemon does not run, refuses or does not answer.</returns>
+    public JsonNode? TryGet(string path)
+    {
+        try
+        {
+            return Get(path);
+        }
+        catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
+        {
+            return null;
+        }
+    }
+
+    public JsonNode Status() => Get("/v1/status");
 
     /// <summary>Everything of this node and its networks that a restart must not change. Counters and timers are left out.</summary>
     public string KernelDump() => Dump.Of([Netns, .. NetworkNamespaces]);

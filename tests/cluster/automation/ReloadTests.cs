@@ -114,7 +114,7 @@ public sealed class ReloadTests
         await starting;
         UntilLogged(node, "applied: node.dc, vxlan.port");
         node.Cli("init");
-        Assert.Equal("fra", (string)node.CliJson("node", "ls")[0]!["dc"]!);
+        Assert.Equal("fra", (string)node.Get("/v1/nodes")[0]!["dc"]!);
 
         string Keeper() => Commands.Run("pgrep", "-f", $"keeper {node.State}/keeper.sock").Text;
         var keeper = Keeper();
@@ -122,7 +122,7 @@ public sealed class ReloadTests
         node.Configure("no.such: setting");
         Hangup(node.Pid);
         UntilLogged(node, "keeps its old settings");
-        Assert.Equal(node.Pid, (int)node.CliJson("status")["pid"]!);
+        Assert.Equal(node.Pid, (int)node.Status()["pid"]!);
         Assert.Equal(keeper, Keeper());
     }
 

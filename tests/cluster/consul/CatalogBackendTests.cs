@@ -17,7 +17,7 @@ public sealed class CatalogBackendTests
         // A backend that has passed again is 'recovering' for the default ramp of 30 s.
         var timeout = TimeSpan.FromSeconds(60);
         void Until(params string[] states) => Wait.Until($"the backend is {states[0]}", () => states.Contains(
-            string.Join(' ', manager.CliJson("service", "backends", "web").AsArray().Select(one => one!["state"]))),
+            string.Join(' ', manager.Get("/v1/services/web/backends").AsArray().Select(one => one!["state"]))),
             timeout, () => manager.Cli("service", "backends", "web").Output + agent.Get("agent/checks"));
 
         agent.Register($"{{'Name':'web','ID':'a','Address':'{web.Address}','Port':80," +

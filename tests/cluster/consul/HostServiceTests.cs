@@ -155,7 +155,7 @@ public sealed class HostServiceTests
             $"127.0.0.1:8500/v1/kv/a/b{query}");
 
         var config = agent.Get("agent/self")["Config"]!;
-        Assert.Equal(("1.8.0", $"{cluster.Nodes[0].CliJson("status")["version"]}"),
+        Assert.Equal(("1.8.0", $"{cluster.Nodes[0].Status()["version"]}"),
             ($"{config["Version"]}", $"{config["OverlayNetVersion"]}"));
         Assert.Equal(("404 1", "404 1"), (Key("").Text, Key("?recurse&index=1&wait=100ms").Text));
         Assert.Equal(28, Key("?index=1").Code);

@@ -303,7 +303,7 @@ public sealed class FaultGalleryTests(GalleryCluster world)
             f.Node(3).Kill();
             f.Node(3).Start();
             Wait.Until("node 3 has a manager " +
-                "again", () => (int?)f.Node(3).CliJson("status")["lag"] is 0 or null
+                "again", () => (int?)f.Node(3).Status()["lag"] is 0 or null
                     && GalleryCluster.Findings(GalleryCluster.Doctor(f.World.Manager)).Count == 0);
         }),
     ];

@@ -346,7 +346,7 @@ public sealed class KernelEvidenceTests(GalleryCluster world)
     }
 
     private static bool IsShop(Fault fault, string state) =>
-        (string?)fault.World.Manager.CliJson("service", "backends", "shop")[0]!["state"] == state;
+        (string?)fault.World.Manager.Get("/v1/services/shop/backends")[0]!["state"] == state;
 
     private static Container CheckedServer(Fault fault)
     {
@@ -363,7 +363,7 @@ public sealed class KernelEvidenceTests(GalleryCluster world)
         till.KillServer();
         FaultSetup.AcceptOnly(till, 80);
         Wait.Until("its checks time out", () =>
-            IsShop(fault, "unhealthy") && fault.World.Manager.CliJson("service", "backends", "shop")[0]!["probers"]!
+            IsShop(fault, "unhealthy") && fault.World.Manager.Get("/v1/services/shop/backends")[0]!["probers"]!
             .AsArray().All(prober => (string?)prober!["outcome"] == "no-answer"));
     }
 }

@@ -18,7 +18,7 @@ public sealed class WorkerListenerTests
             worker.Start();
             Wait.Until("the log names the port", () => worker.Log.Contains($"cannot listen on {worker.Address} port 7373, " +
                 "so other nodes cannot request", StringComparison.Ordinal), seen: () => worker.Log);
-            Wait.Until("it follows the registry all the same", () => (bool)worker.CliJson("status")["managersReachable"]!);
+            Wait.Until("it follows the registry all the same", () => (bool)worker.Status()["managersReachable"]!);
         }
         Wait.Until("it listens", () => Listener(worker).Contains("overlaynetd", StringComparison.Ordinal), seen: () => worker.Log);
         Assert.Contains("listening for requests from other nodes again", worker.Log, StringComparison.Ordinal);

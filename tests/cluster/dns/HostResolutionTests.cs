@@ -93,7 +93,7 @@ public sealed class HostResolutionTests : IDisposable
         using var fallback = _office.Serve(Public, question => question.Answer());
         Wait.Until("the outage ends", () => (bool)DnsPart()["ok"]!);
 
-        JsonNode DnsPart() => _office.Node.CliJson("status")["parts"]!.AsArray().Single(part => (string?)part!["name"] == "dns")!;
+        JsonNode DnsPart() => _office.Node.Status()["parts"]!.AsArray().Single(part => (string?)part!["name"] == "dns")!;
     }
 
     [Theory]

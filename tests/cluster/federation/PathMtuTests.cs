@@ -49,7 +49,7 @@ public sealed class PathMtuTests
         Assert.Contains("packets to 1258 bytes", home.Manager.Cli("events").Output, StringComparison.Ordinal);
         home.Manager.Kill();
         home.Manager.Start();
-        Assert.Equal(1258, (int)home.Manager.CliJson("peer", "ls")[0]!["mtu"]!);
+        Assert.Equal(1258, (int)home.Manager.Get("/v1/peering")[0]!["mtu"]!);
         Array.ForEach(vips, vip => home.Client.Exec("python3", "-c", Exchange, vip).Succeeded());
 
         Narrow(sites, 1420);
@@ -97,7 +97,7 @@ public sealed class PathMtuTests
     }
 
     private static void UntilMtu(int mtu, params ClusterNode[] nodes) => Wait.Until($"the MTU is {mtu}",
-        () => nodes.All(node => Metric(node, $"overlaynet_peer_mtu_bytes{{peer=\"{node.CliJson("peer", "ls")[0]!["name"]}\"}}") == mtu
+        () => nodes.All(node => Metric(node, $"overlaynet_peer_mtu_bytes{{peer=\"{node.Get("/v1/peering")[0]!["name"]}\"}}") == mtu
             && Commands.In(node.NetworkNamespace("app"), "ip", "route").Output.Contains($"mtu {mtu}", StringComparison.Ordinal)),
         Limit, () => Status(nodes[0]));
 }

@@ -78,9 +78,9 @@ public sealed class PeerUpkeepTests
         UntilStatus(other, "key rotation is waiting for dc1/");
         // Longer than the grace period after which the old key would go.
         Thread.Sleep(TimeSpan.FromSeconds(10));
-        Assert.Contains("dc1/node2", (string?)other.CliJson("tunnel", "ls")["rotation"], StringComparison.Ordinal);
+        Assert.Contains("dc1/node2", (string?)other.Get("/v1/tunnel")["rotation"], StringComparison.Ordinal);
         away.Start();
-        Wait.Until("the rotation ends", () => other.CliJson("tunnel", "ls") is var own && (int)own["generation"]! == 2
+        Wait.Until("the rotation ends", () => other.Get("/v1/tunnel") is var own && (int)own["generation"]! == 2
             && own["rotation"] is null, Limit);
         AssertUninterrupted(traffic);
     }
@@ -135,7 +135,7 @@ public sealed class PeerUpkeepTests
         UntilStatus(home, "key rotation is waiting for dc2/");
         sites.Heal();
         sites[1].UntilAnswered("web-dc2", sites[2]);
-        Assert.Equal(1, (int)home.CliJson("tunnel", "ls")["generation"]!);
+        Assert.Equal(1, (int)home.Get("/v1/tunnel")["generation"]!);
     }
 
     [Fact]

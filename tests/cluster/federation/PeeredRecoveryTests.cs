@@ -59,7 +59,7 @@ public sealed class PeeredRecoveryTests
 
         UntilStatus(manager, "peer dc1 was removed before the restore or rollback, and stays removed");
         Converge(manager, sites[2].Nodes);
-        Assert.Empty(manager.CliJson("peer", "ls").AsArray());
+        Assert.Empty(manager.Get("/v1/peering").AsArray());
         Assert.Null(manager.CliJson("service", "inspect", "web")[0]!["peering"]);
         Assert.Equal("", sites[1].Ask("web-dc2"));
         Assert.NotEqual(0, other.TryCli("node", "ls", "--dc", "dc2").Code);
@@ -79,7 +79,7 @@ public sealed class PeeredRecoveryTests
         RollBack(manager);
 
         Converge(manager, sites[2].Nodes);
-        Assert.Equal("none", (string?)manager.CliJson("peer", "ls")[0]!["allow"]);
+        Assert.Equal("none", (string?)manager.Get("/v1/peering")[0]!["allow"]);
         Assert.Null(manager.CliJson("service", "inspect", "web")[0]!["peering"]);
         UntilStatus(manager, "peer dc1 has '--allow none' again");
         UntilStatus(manager, "the export of service 'web' to dc1 was withdrawn");
@@ -115,7 +115,7 @@ public sealed class PeeredRecoveryTests
         }
         Wait.Until("dc1 no longer uses db", () => manager.Cli("peer", "ls").Output.Contains("heard", StringComparison.Ordinal)
             && JsonNode.Parse(File.ReadAllText($"{manager.State}/snapshot.json"))!["peers"]![0]!["site"]!["usage"]!["exports"]!
-                .AsArray().Count == 1 && home.Manager.CliJson("peer", "ls")[0]!["offers"]!.AsArray().Count == 1, Limit);
+                .AsArray().Count == 1 && home.Manager.Get("/v1/peering")[0]!["offers"]!.AsArray().Count == 1, Limit);
 
         Import("cache");
 

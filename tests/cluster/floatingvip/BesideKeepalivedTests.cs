@@ -43,7 +43,7 @@ public sealed class BesideKeepalivedTests
                 "--priority", "node2=150", "--priority", "node3=100", "front");
             foreach (var node in new[] { first, second })
                 Wait.Until($"{node.Name} hears keepalived",
-                    () => node.CliJson("vip", "explain", "front")[0]!["peers"]!.AsArray().Any(peer => $"{peer!["address"]}" == Outside));
+                    () => node.Get("/v1/vip-explain?vip=front")[0]!["peers"]!.AsArray().Any(peer => $"{peer!["address"]}" == Outside));
             AwaitOwner(cluster.Outside);
             log.AddRange(keepalived.Log);
         }
@@ -59,7 +59,7 @@ public sealed class BesideKeepalivedTests
         Assert.DoesNotContain(log, Keepalived.Objects);
         foreach (var node in new[] { first, second })
         {
-            var explained = node.CliJson("vip", "explain", "front")[0]!;
+            var explained = node.Get("/v1/vip-explain?vip=front")[0]!;
             Assert.Empty(explained["alarms"]!.AsArray().Select(alarm => $"{alarm}")
                 .Except(explained["remarks"]!.AsArray().Select(remark => $"{remark}")));
         }

@@ -141,7 +141,7 @@ public sealed partial class FaultWorld : IDisposable
 
     /// <summary>For how long the VIP has run on the node on which it has run the shortest: holder or fenced.</summary>
     public double UptimeSeconds() =>
-        _cluster.Nodes.Skip(1).Min(node => (double?)node.CliJson("vip", "explain", "front")[0]!["secondsInState"] ?? 0);
+        _cluster.Nodes.Skip(1).Min(node => (double?)node.Get("/v1/vip-explain?vip=front")[0]!["secondsInState"] ?? 0);
 
     public void Dispose()
     {
@@ -260,9 +260,8 @@ public sealed partial class FaultWorld : IDisposable
         return _cluster.Nodes.Single(node => node.Name == name);
     }
 
-    private string? LeaderName() => Manager.TryCli("node", "ls", "--managers", "--json") is { Code: 0 } answer
-        ? (string?)JsonNode.Parse(answer.Output)!["managers"]!.AsArray().FirstOrDefault(manager => (bool)manager!["leader"]!)?["name"]
-        : null;
+    private string? LeaderName() =>
+        (string?)Manager.TryGet("/v1/managers")?["managers"]!.AsArray().FirstOrDefault(manager => (bool)manager!["leader"]!)?["name"];
 
     private void Harm(ProcessFault fault, string victim, ClusterNode leader, Stack<Action> undo)
     {

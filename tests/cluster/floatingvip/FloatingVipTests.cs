@@ -353,7 +353,7 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
         TimeSpan.FromSeconds(60),
         () => string.Join('\n', _cluster.Nodes.Select(n => n.TryCli("vip", "explain", vip.Name).Output)));
 
-    private static JsonNode Explain(FloatingAddress vip, ClusterNode node) => node.CliJson("vip", "explain", vip.Name)[0]!;
+    private static JsonNode Explain(FloatingAddress vip, ClusterNode node) => node.Get($"/v1/vip-explain?vip={vip.Name}")[0]!;
 
     private long Epoch(FloatingAddress vip) => (long)Explain(vip, Second)["epoch"]!;
 

@@ -51,5 +51,5 @@ public sealed class ManagerLossTests(ITestOutputHelper output)
         Assert.DoesNotContain("Holder -> ", holder.Log, StringComparison.Ordinal);
     }
 
-    private static string Epoch(ClusterNode node) => node.CliJson("vip", "explain", "front")[0]!["epoch"]!.ToString();
+    private static string Epoch(ClusterNode node) => node.Get("/v1/vip-explain?vip=front")[0]!["epoch"]!.ToString();
 }

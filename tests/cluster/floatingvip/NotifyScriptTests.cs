@@ -20,7 +20,7 @@ public sealed class NotifyScriptTests
         node.Cli("vip", "update", "--track", $"command:sh -c 'sleep 2; touch {checkedOnce}',timeout=1m,user=root", "front");
         Wait.Until("the new track has run", () => File.Exists(checkedOnce));
         node.Cli("vip", "update", "--mode", "fenced", "front");
-        Wait.Until("the node has the lease", () => $"{node.CliJson("vip", "explain", "front")[0]!["state"]}" == "holder");
+        Wait.Until("the node has the lease", () => $"{node.Get("/v1/vip-explain?vip=front")[0]!["state"]}" == "holder");
         node.Cli("node", "drain", node.Name);
         Await("BACKUP", "MASTER", "FAULT");
 

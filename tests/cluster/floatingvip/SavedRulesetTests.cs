@@ -83,7 +83,7 @@ public sealed class SavedRulesetTests : IDisposable
         Wait.Until("the address is free again", () => TryCreate(52).Code == 0);
         Wait.Until("the new VIP answers", () => Answers(Vip));
         var saved = Nft(Holder, "list", "ruleset");
-        var epoch = (long)Holder.CliJson("vip", "explain", "v52")[0]!["epoch"]!;
+        var epoch = (long)Holder.Get("/v1/vip-explain?vip=v52")[0]!["epoch"]!;
 
         using var process = BackgroundProcess.In(_cluster.Outside, Tree.Library("steady_client.py"), $"http://{Vip}/").Says("running");
         for (var round = 0; round < 10; round++)
@@ -98,7 +98,7 @@ public sealed class SavedRulesetTests : IDisposable
         var result = new SteadyClient(process).Finish();
         Assert.True(result.Failed == 0, string.Join('\n', result.Errors));
         Assert.Null(result.HeldError);
-        var explained = Holder.CliJson("vip", "explain", "v52")[0]!;
+        var explained = Holder.Get("/v1/vip-explain?vip=v52")[0]!;
         Assert.Equal(("holder", epoch, "bpf boot time"),
             ((string)explained["state"]!, (long)explained["epoch"]!, (string)explained["gate"]!));
     }
@@ -137,7 +137,7 @@ public sealed class SavedRulesetTests : IDisposable
             .Succeeded();
         Reload(Holder, "");
 
-        Wait.Until("the other node holds it", () => (string?)Manager.CliJson("vip", "explain", "v51")[0]!["state"] == "holder");
+        Wait.Until("the other node holds it", () => (string?)Manager.Get("/v1/vip-explain?vip=v51")[0]!["state"] == "holder");
 
         Assert.False(Pings(Holder.Netns));
         Manager.Stop();
@@ -148,7 +148,7 @@ public sealed class SavedRulesetTests : IDisposable
     [Fact]
     public void Stale_tables_go_at_start_and_after_a_reload_and_those_of_a_running_daemon_stay()
     {
-        var own = ((string)Holder.CliJson("status")["nodeId"]!)[..6];
+        var own = ((string)Holder.Status()["nodeId"]!)[..6];
         var stale = Fences(own) + Fences("0dead0") + "table ip overlaynet-publish-0dead0-4096 { }\ntable inet operator { }\n";
         bool Clean() => !Nft(Holder, "list", "tables").Contains("overlaynet-vip-", StringComparison.Ordinal)
             && !Nft(Holder, "list", "tables").Contains("overlaynet-publish-", StringComparison.Ordinal);
@@ -162,7 +162,7 @@ public sealed class SavedRulesetTests : IDisposable
 
         Create(51);
         AwaitHolder("v51");
-        var id = (string)Holder.CliJson("vip", "explain", "v51")[0]!["id"]!;
+        var id = (string)Holder.Get("/v1/vip-explain?vip=v51")[0]!["id"]!;
         Reload(Holder, stale + Fences(own).Replace("0123456789ab", id, StringComparison.Ordinal));
         Wait.Until("a holder removes them", Clean);
         Assert.True(Pings(_cluster.Outside));
@@ -205,7 +205,7 @@ public sealed class SavedRulesetTests : IDisposable
 
     private void AwaitHolder(string vip) => Wait.Until($"{Holder.Name} holds {vip}", () =>
         Holder.TryCli("vip", "explain", vip).Code == 0
-        && (string?)Holder.CliJson("vip", "explain", vip)[0]!["state"] == "holder" && Pings(_cluster.Outside));
+        && (string?)Holder.Get($"/v1/vip-explain?vip={vip}")[0]!["state"] == "holder" && Pings(_cluster.Outside));
 
     private bool Answers(string place) => Commands.In(_cluster.Outside, "curl", "-gsf", "-m", "3", $"http://{place}/").Code == 0;
 

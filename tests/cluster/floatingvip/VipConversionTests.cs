@@ -109,7 +109,7 @@ public sealed class VipConversionTests
 
         numbers.ForEach(number => bed.Manager.Cli("vip", "update", "--mode", "fenced", $"v{number}"));
 
-        Assert.All(bed.First.CliJson("vip", "explain").AsArray(),
+        Assert.All(bed.First.Get("/v1/vip-explain").AsArray(),
             vip => Assert.Equal(("holder", 1), ((string)vip!["state"]!, (int)vip["epoch"]!)));
         Assert.DoesNotContain("Deleted", monitor.End("TERM"), StringComparison.Ordinal);
     }

@@ -17,7 +17,7 @@ public sealed class VipRenameTests : IDisposable
     {
         Apply("old", 51, "node2").Succeeded();
         _bed.AwaitOwner(_bed.First);
-        var epoch = (long)_bed.First.CliJson("vip", "explain", "old")[0]!["epoch"]!;
+        var epoch = (long)_bed.First.Get("/v1/vip-explain?vip=old")[0]!["epoch"]!;
 
         var (planned, done) = (Apply("front", 51, "node2", "--dry-run"), Apply("front", 51, "node2").Succeeded());
 

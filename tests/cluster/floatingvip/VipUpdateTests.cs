@@ -41,20 +41,20 @@ public sealed class VipUpdateTests(ITestOutputHelper output)
         AwaitOwner("n2");
         Assert.Equal((true, false), (Has(first, Excluded), Has(second, Excluded)));
         var (begin, logged) = (UnderlayJudge.Now, first.Log.Length);
-        var epoch = (long)first.CliJson("vip", "explain", "front")[0]!["epoch"]!;
+        var epoch = (long)first.Get("/v1/vip-explain?vip=front")[0]!["epoch"]!;
 
         manager.Cli("vip", "update", "--address", $"{Vip4}/24", "--address", $"{Second4}/24", "--address", $"{Vip6}/64", "front");
         Wait.Until("the new address is there", () => Has(first, Second4));
         Assert.Equal(0, Commands.In(cluster.Outside, "ping", "-c", "1", "-W", "2", Second4).Code);
         manager.Cli("vip", "update", "--advert", "300", "--track", "interface:eth0,weight=-10", "front");
         Wait.Until("the other one hears the new interval",
-            () => second.CliJson("vip", "explain", "front")[0]!["peers"]!.AsArray().Any(peer => (int)peer!["advertMs"]! == 300));
+            () => second.Get("/v1/vip-explain?vip=front")[0]!["peers"]!.AsArray().Any(peer => (int)peer!["advertMs"]! == 300));
         manager.Cli("vip", "update", "--address", $"{Vip4}/24", "--address", $"{Vip6}/64", "--advert", "100", "front");
         Wait.Until("the address that went is gone", () => !Has(first, Second4) && !Has(second, Second4));
         // Nobody else has answered at any time. The longest silence is reported below, for the whole run.
         AwaitOwner("n2");
         Assert.All(judge.Since(begin), sighting => Assert.Equal("n2", sighting.Port));
-        Assert.Equal(epoch, (long)first.CliJson("vip", "explain", "front")[0]!["epoch"]!);
+        Assert.Equal(epoch, (long)first.Get("/v1/vip-explain?vip=front")[0]!["epoch"]!);
 
         manager.Cli("vip", "update", "--priority", "node2=100", "--priority", "node3=150", "front");
         AwaitOwner("n3");
@@ -125,7 +125,7 @@ public sealed class VipUpdateTests(ITestOutputHelper output)
         // The node's own default route must stay, now and afterwards.
         manager.Cli("vip", "update", "--rule", "", "--route", "0.0.0.0/0,via=192.0.2.254", "front");
         Wait.Until("it says that the node has that route",
-            () => other.CliJson("vip", "explain", "front")[0]!["alarms"]!.AsArray()
+            () => other.Get("/v1/vip-explain?vip=front")[0]!["alarms"]!.AsArray()
                 .Any(alarm => $"{alarm}".Contains("metric=50", StringComparison.Ordinal)));
         Wait.Until("the others are gone", () => Clean(other));
         manager.Cli("vip", "rm", "front");
@@ -135,7 +135,7 @@ public sealed class VipUpdateTests(ITestOutputHelper output)
 
     private static IEnumerable<string> Alarms(ClusterNode node)
     {
-        var explained = node.CliJson("vip", "explain", "front")[0]!;
+        var explained = node.Get("/v1/vip-explain?vip=front")[0]!;
         return explained["alarms"]!.AsArray().GetValues<string>().Except(explained["remarks"]!.AsArray().GetValues<string>());
     }
 }

@@ -60,7 +60,7 @@ public sealed class DisconnectTests
         void Service(string name, params string[] more) =>
             manager.Cli(["service", "create", "--network", "app", "--port", "80", .. more, name]);
         Dictionary<string, string> Endpoints() =>
-            manager.CliJson("endpoint", "ls").AsArray().ToDictionary(e => (string)e!["name"]!, e => (string)e!["state"]!);
+            manager.Get("/v1/endpoints").AsArray().ToDictionary(e => (string)e!["name"]!, e => (string)e!["state"]!);
         bool Serves(string name) => Endpoints().GetValueOrDefault(name) is "healthy" or "recovering";
         static int Asks(Container client, string service) =>
             client.Exec("curl", "-s", "-o", "/dev/null", "-m", "3", $"http://{service}/").Code;

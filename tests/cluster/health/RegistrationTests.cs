@@ -21,7 +21,7 @@ public sealed class RegistrationTests(ITestOutputHelper output)
         cluster.Attach("client", peer, "app");
         using var api = new NodeApi(manager);
         using var seen = new NodeApi(peer);
-        var id = (string)manager.CliJson("node", "ls").AsArray().Single(node => (string?)node!["name"] == frozen.Name)!["id"]!;
+        var id = (string)manager.Get("/v1/nodes").AsArray().Single(node => (string?)node!["name"] == frozen.Name)!["id"]!;
         Commands.Run("kill", "-STOP", Cluster.Number(frozen.Pid)).Succeeded();
         try
         {
@@ -49,7 +49,9 @@ public sealed class RegistrationTests(ITestOutputHelper output)
                         ["service"] = "web",
                         ["netns"] = $"/run/netns/none{Cluster.Number(i)}",
                     };
-                    written.Add((await api.PostAsync("/v1/endpoints", body), Stopwatch.GetTimestamp()));
+                    var (status, answer, revision) = await api.WriteAsync(HttpMethod.Post, "/v1/endpoints", body);
+                    written.Add((revision, Stopwatch.GetTimestamp()));
+                    Assert.True(status == System.Net.HttpStatusCode.Created, $"{status} {answer}");
                 });
             var took = Stopwatch.GetElapsedTime(begun);
             await done.CancelAsync();

@@ -25,7 +25,7 @@ public sealed class TrafficTests(HealthCluster health, ITestOutputHelper output)
             () => health.Apis.All(api => (int)api.Backend(service.Name, back.Name)["balanced"]! == 2));
         Wait.Until("applied",
             () => health.Cluster.Nodes.All(
-                node => node.CliJson("status") is var status && (long)status["appliedRevision"]! >= (long)status["registryRevision"]!));
+                node => node.Status() is var status && (long)status["appliedRevision"]! >= (long)status["registryRevision"]!));
         var answers = health.Clients[2].Ask($"http://{service.Name}/", 1000);
         Assert.Equal(1000, answers.Count);
         var share = answers.Count(answer => answer.StartsWith($"{back.Name} ", StringComparison.Ordinal)) / 10.0;

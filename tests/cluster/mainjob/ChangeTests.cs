@@ -57,7 +57,7 @@ public sealed class ChangeTests(WebCluster web)
         foreach (var (node, logged, _) in before)
         {
             Wait.Until($"{node.Name} has compared everything since",
-                () => node.CliJson("status") is var status && (long)status["comparedRevision"]! >= (long)status["registryRevision"]!);
+                () => node.Status() is var status && (long)status["comparedRevision"]! >= (long)status["registryRevision"]!);
             Assert.DoesNotContain("repaired", node.Log[logged..], StringComparison.Ordinal);
         }
     }
@@ -155,7 +155,7 @@ public sealed class ChangeTests(WebCluster web)
         return string.Join('\n', fdb.Concat(neighbours).Select(line => line.Trim()).Order(StringComparer.Ordinal));
     }
 
-    private static JsonArray Backends(ClusterNode node) => node.CliJson("service", "backends", "web").AsArray();
+    private static JsonArray Backends(ClusterNode node) => node.Get("/v1/services/web/backends").AsArray();
 
     private static bool Has(ClusterNode node, string endpoint) =>
         Backends(node).Any(backend => (string?)backend!["endpoint"] == endpoint && (double)backend["share"]! > 0);

@@ -35,7 +35,7 @@ public sealed class ColdBootTests
 
         manager.Start();
         Wait.Until("no node has its endpoints any more", () => world.Cluster.Nodes.All(node =>
-            node.CliJson("endpoint", "ls").AsArray().All(
+            node.Get("/v1/endpoints").AsArray().All(
                 endpoint => (string)endpoint!["name"]! != dead.Name && (string)endpoint["name"]! != world.Clients[1].Name)));
         // The runtime after us: the container is started anew under its name.
         var again = world.Cluster.AddBackend(dead.Name, cut, WebCluster.Network, "web");
@@ -63,7 +63,7 @@ public sealed class ColdBootTests
             () => world.Clients[2].Ask("http://web/", 30).Any(answer => answer.StartsWith(container.Name + " ", StringComparison.Ordinal)));
         // Its client's namespace did not come back.
         Wait.Until("the other is " +
-            "gone", () => world.Cluster.Nodes[0].CliJson("endpoint", "ls").AsArray()
+            "gone", () => world.Cluster.Nodes[0].Get("/v1/endpoints").AsArray()
                 .All(endpoint => (string)endpoint!["name"]! != world.Clients[1].Name));
     }
 

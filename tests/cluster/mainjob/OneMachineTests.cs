@@ -71,10 +71,10 @@ public sealed class OneMachineTests(WorkerCluster world) : IClassFixture<WorkerC
 
             copy.Cli("leave");
             copy.Cli("join", "--token", world.Token, "--address", copy.Address, "--name", copy.Name, world.Manager.Address);
-            Assert.Equal(3, world.Manager.CliJson("node", "ls").AsArray().Count);
+            Assert.Equal(3, world.Manager.Get("/v1/nodes").AsArray().Count);
             world.Manager.Cli("node", "rm", "--force", copy.Name);
         }
-        Assert.Contains(world.Manager.CliJson("endpoint", "ls").AsArray(),
+        Assert.Contains(world.Manager.Get("/v1/endpoints").AsArray(),
             endpoint => (string?)endpoint!["id"] == world.Backend.EndpointId);
         var result = steady.Finish();
         Assert.True(result.Failed == 0, string.Join('\n', result.Errors));
@@ -116,7 +116,7 @@ public sealed class OneMachineTests(WorkerCluster world) : IClassFixture<WorkerC
 
     /// <summary>What a node's status says of its identity; empty: nothing is wrong.</summary>
     private static string Identity(ClusterNode node) =>
-        node.CliJson("status")["parts"]!.AsArray().FirstOrDefault(part => (string?)part!["name"] == "identity") is { } part
+        node.Status()["parts"]!.AsArray().FirstOrDefault(part => (string?)part!["name"] == "identity") is { } part
             ? $"{part["lastError"]} {part["detail"]}"
             : "";
 }

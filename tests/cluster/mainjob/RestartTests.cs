@@ -186,7 +186,7 @@ public sealed class RestartTests(WebCluster web)
     {
         foreach (var node in web.Cluster.Nodes)
         {
-            Wait.Until($"{node.Name} is up to date", () => node.CliJson("status") is var status
+            Wait.Until($"{node.Name} is up to date", () => node.Status() is var status
                 && (bool)status["managersReachable"]!
                 && (long)status["appliedRevision"]! == (long)status["registryRevision"]!);
         }

@@ -23,7 +23,7 @@ public sealed class BlackholeTests(Xunit.Abstractions.ITestOutputHelper output)
         ManagersCluster.UntilVoters(nodes[0], 3);
         // Nobody needs an address of a /24 here.
         nodes[0].Cli("network", "create", "--subnet", "10.60.0.0/16", "many");
-        var ids = nodes.Skip(3).Select(n => (string)n.CliJson("status")["nodeId"]!).ToList();
+        var ids = nodes.Skip(3).Select(n => (string)n.Status()["nodeId"]!).ToList();
         var apis = nodes.Take(2).Select(n => new NodeApi(n)).ToList();
         await EachAsync(
             i => apis[i % 2].WriteAsync(HttpMethod.Post, "/v1/endpoints",
@@ -50,11 +50,11 @@ public sealed class BlackholeTests(Xunit.Abstractions.ITestOutputHelper output)
         var took = watch.Elapsed;
         var last = acknowledged.Max(a => a.Revision);
         Wait.Until("both have everything", () => heard.Take(2).All(h => h.Keys.Max() >= last));
-        Wait.Until("healthy agents have applied it", () => healthy.All(n => (long)n.CliJson("status")["appliedRevision"]! >= last));
+        Wait.Until("healthy agents have applied it", () => healthy.All(n => (long)n.Status()["appliedRevision"]! >= last));
         var lags = heard.Take(2).SelectMany(
             h => acknowledged.Where(a => h.ContainsKey(a.Revision)).Select(
                 a => Stopwatch.GetElapsedTime(a.Sent, h[a.Revision]).TotalMilliseconds)).Order().ToList();
-        var states = nodes[0].CliJson("node", "ls").AsArray().ToDictionary(n => (string)n!["name"]!, n => (string)n!["state"]!);
+        var states = nodes[0].Get("/v1/nodes").AsArray().ToDictionary(n => (string)n!["name"]!, n => (string)n!["state"]!);
         var left = nodes[0].CliJson("endpoint", "ls", "--network", "many").AsArray()
             .Count(e => ((string)e!["name"]!).StartsWith("again", StringComparison.Ordinal));
         output.WriteLine($"{Endpoints} registrations again in {took.TotalSeconds:0.0} s, {refused} refused; lag at healthy managers from " +
@@ -69,7 +69,7 @@ public sealed class BlackholeTests(Xunit.Abstractions.ITestOutputHelper output)
         foreach (var end in heal)
             end();
         ManagersCluster.UntilVoters(nodes[0], 3);
-        Wait.Until("all are ready again", () => nodes[0].CliJson("node", "ls").AsArray().All(n => (string)n!["state"]! == "ready"));
+        Wait.Until("all are ready again", () => nodes[0].Get("/v1/nodes").AsArray().All(n => (string)n!["state"]! == "ready"));
         await stop.CancelAsync();
         foreach (var follower in followers)
             await follower.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);

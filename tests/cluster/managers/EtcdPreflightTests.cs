@@ -78,7 +78,7 @@ public sealed class EtcdPreflightTests : IDisposable
 
         Assert.Contains(VersionError, Manager.TryCli("node", "promote", good.Name, Other.Name).Error);
 
-        Assert.Single(Manager.CliJson("node", "ls").AsArray(), node => (string?)node!["role"] == "manager");
+        Assert.Single(Manager.Get("/v1/nodes").AsArray(), node => (string?)node!["role"] == "manager");
     }
 
     [Theory]
@@ -91,7 +91,7 @@ public sealed class EtcdPreflightTests : IDisposable
 
         AssertEachFaultRefuses(() => Other.TryCli(join));
 
-        Assert.Single(Manager.CliJson("node", "ls").AsArray());
+        Assert.Single(Manager.Get("/v1/nodes").AsArray());
         Other.Cli(join);
         ManagersCluster.UntilVoters(Manager, 2);
     }
@@ -155,7 +155,7 @@ public sealed class EtcdPreflightTests : IDisposable
 
     private void AssertUnchanged()
     {
-        var report = Manager.CliJson("node", "ls", "--managers");
+        var report = Manager.Get("/v1/managers");
         Assert.Equal("sqlite", (string?)report["store"]);
         Assert.Single(report["managers"]!.AsArray());
         Assert.All(_cluster.Nodes, node => Assert.False(Directory.Exists($"{node.State}/preflight")));

@@ -144,11 +144,11 @@ public sealed class ExternalStoreTests
         if (stopsManager)
         {
             // An interruption without a later change.
-            var revision = (long)manager.CliJson("status")["registryRevision"]!;
+            var revision = (long)manager.Status()["registryRevision"]!;
             Restart(() => { });
-            Wait.Until("a timeline begins", () => (long)manager.CliJson("status")["registryRevision"]! > revision);
+            Wait.Until("a timeline begins", () => (long)manager.Status()["registryRevision"]! > revision);
         }
-        var passed = (long)manager.CliJson("status")["registryRevision"]! + 5;
+        var passed = (long)manager.Status()["registryRevision"]! + 5;
         if (stopsManager)
             manager.Stop();
         var reconnect = Recovery.BlockPorts(manager, "2379");
@@ -207,7 +207,7 @@ public sealed class ExternalStoreTests
         Recovery.UntilStatus(demoted, $"--token TOKEN {manager.Address}");
         Recovery.Repair(demoted, "join", manager);
         Recovery.Converge(manager, [manager, demoted]);
-        Assert.Equal("worker", (string)demoted.CliJson("status")["role"]!);
+        Assert.Equal("worker", (string)demoted.Status()["role"]!);
     }
 
     private static CommandResult Etcdctl(Cluster cluster, string pki, params string[] arguments) =>

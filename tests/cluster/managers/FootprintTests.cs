@@ -39,7 +39,7 @@ public sealed class FootprintTests(Xunit.Abstractions.ITestOutputHelper output)
         worker.Start();
         var ready = watch.Elapsed;
         Wait.Until("it has applied the registry",
-            () => (long)worker.CliJson("status")["appliedRevision"]! >= (long)manager.CliJson("status")["registryRevision"]!);
+            () => (long)worker.Status()["appliedRevision"]! >= (long)manager.Status()["registryRevision"]!);
         await Task.Delay(Settling);
         var cpu = RegistryScale.Cpu(worker.Pid);
         var idle = Stopwatch.StartNew();

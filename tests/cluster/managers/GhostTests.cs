@@ -20,7 +20,7 @@ public sealed class GhostTests(ITestOutputHelper output)
         var (nodes, worker) = (world.Nodes, world.Nodes[3]);
         ManagersCluster.UntilVoters(nodes[0], 3);
         using var api = new NodeApi(nodes[1]);
-        var id = (string)worker.CliJson("status")["nodeId"]!;
+        var id = (string)worker.Status()["nodeId"]!;
         var live = world.Cluster.AddBackend("live", worker, ManagersCluster.Network, "web");
 
         // The registry has one that its node never had.
@@ -69,7 +69,7 @@ public sealed class GhostTests(ITestOutputHelper output)
     }
 
     private static TimeSpan UntilGone(ClusterNode manager, string name) =>
-        Wait.Until($"{name} is gone", () => !manager.CliJson("endpoint", "ls").AsArray().Any(e => (string)e!["name"]! == name),
+        Wait.Until($"{name} is gone", () => !manager.Get("/v1/endpoints").AsArray().Any(e => (string)e!["name"]! == name),
             seen: () => manager.Cli("endpoint", "ls").Output);
 
     private static bool HasNoLink(Container container) => container.Exec("ip", "-o", "link", "show", "type", "veth").Output.Length == 0;

@@ -64,7 +64,7 @@ public sealed class HealthOfSeveralTests(ITestOutputHelper output)
     private static Container Container(ManagersCluster world, string name) =>
         world.Cluster.Containers.Single(container => container.Name == name);
 
-    private static JsonArray Backends(ClusterNode node) => node.CliJson("service", "backends", "web").AsArray();
+    private static JsonArray Backends(ClusterNode node) => node.Get("/v1/services/web/backends").AsArray();
 
     private static JsonNode Backend(ClusterNode node, string name) =>
         Backends(node).Single(backend => (string?)backend!["endpoint"] == name)!;

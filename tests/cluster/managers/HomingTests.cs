@@ -27,7 +27,7 @@ public sealed class HomingTests(Xunit.Abstractions.ITestOutputHelper output)
         using var certificate = X509Certificate2.CreateFromPemFile($"{worker.State}/identity/node.pem",
             $"{worker.State}/identity/node.pem");
         using var connections = Connections(ns, certificate);
-        var id = (string)worker.CliJson("status")["nodeId"]!;
+        var id = (string)worker.Status()["nodeId"]!;
         var managers = nodes.Take(3).Select(n => new Uri($"https://{n.Address}:7373")).ToArray();
         using var stop = new CancellationTokenSource();
         // Ids that do not change from run to run: how evenly the hash spreads them is known, and what is tested is that they come home.

@@ -134,7 +134,7 @@ public sealed class IdentityTests
         public Load(IReadOnlyList<ClusterNode> nodes, int perSecond)
         {
             _apis = [.. nodes.Select(n => new NodeApi(n))];
-            _workerId = (string)nodes[3].CliJson("status")["nodeId"]!;
+            _workerId = (string)nodes[3].Status()["nodeId"]!;
             var clients = Math.Max(4, perSecond / 20);
             for (var i = 0; i < clients; i++)
             {

@@ -40,7 +40,7 @@ public sealed class LargeRegistryTests(Xunit.Abstractions.ITestOutputHelper outp
         var content = Content(first, file);
         Say($"{keys} keys more; the backup has {new FileInfo(file).Length >> 20} MB, " +
             $"SQLite {new FileInfo($"{first.State}/registry.db").Length >> 20} MB");
-        Wait.Until("the worker has them all", () => Applied(nodes[3]) >= (long)first.CliJson("status")["registryRevision"]!, Long);
+        Wait.Until("the worker has them all", () => Applied(nodes[3]) >= (long)first.Status()["registryRevision"]!, Long);
         var steady = client.AskSteadily("http://web/");
 
         // One manager to two: the conversion to etcd begins anew after each kill, since the other one goes on asking for its place.
@@ -169,7 +169,7 @@ public sealed class LargeRegistryTests(Xunit.Abstractions.ITestOutputHelper outp
         node.Start();
     }
 
-    private static long Applied(ClusterNode node) => (long)node.CliJson("status")["appliedRevision"]!;
+    private static long Applied(ClusterNode node) => (long)node.Status()["appliedRevision"]!;
 
     private static int Count(ClusterNode node, string text) => node.Log.Split(text).Length - 1;
 

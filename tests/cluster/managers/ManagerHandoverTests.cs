@@ -176,7 +176,7 @@ public sealed class ManagerHandoverTests
         Assert.True(result.Code == 2 && result.Error.Contains(reason), result.ToString());
 
     private static void UntilWorkerWithoutStore(ClusterNode node) => Wait.Until($"{node.Name} is a worker without a store",
-        () => (string?)node.CliJson("status")["role"] == "worker" && Directory.GetDirectories(node.State, "etcd-*").Length == 0,
+        () => (string?)node.Status()["role"] == "worker" && Directory.GetDirectories(node.State, "etcd-*").Length == 0,
         Limit, () => node.Log);
 
     private static string Etcdctl(ClusterNode node, params string[] arguments) => Commands.AsRootIn(node.Netns, "etcdctl",

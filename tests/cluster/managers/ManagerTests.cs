@@ -63,7 +63,7 @@ public sealed class ManagerTests(ITestOutputHelper output)
         // Down to two by a command, and back.
         nodes[0].Cli("node", "demote", "node3");
         ManagersCluster.UntilVoters(nodes[0], 2);
-        Wait.Until("node3 is a worker", () => (string?)nodes[2].CliJson("status")["role"] == "worker");
+        Wait.Until("node3 is a worker", () => (string?)nodes[2].Status()["role"] == "worker");
         Wait.Until("its etcd is gone",
             () => !File.Exists($"{nodes[2].State}/store.json") && !Directory.EnumerateDirectories(nodes[2].State, "etcd-*").Any());
         Assert.Equal(1, (int)ManagersCluster.Managers(nodes[0])["canLose"]! + 1);
@@ -81,7 +81,7 @@ public sealed class ManagerTests(ITestOutputHelper output)
         var clients = new[] { world.Populate(nodes[0]), world.Populate(nodes[3]) };
         ManagersCluster.UntilVoters(nodes[0], 3);
         Wait.Until("the survivor has everything",
-            () => (long)nodes[0].CliJson("status")["appliedRevision"]! >= (long)nodes[1].CliJson("status")["registryRevision"]!);
+            () => (long)nodes[0].Status()["appliedRevision"]! >= (long)nodes[1].Status()["registryRevision"]!);
         var before = Networks(nodes[0]);
         var steady = clients.Select(c => c.AskSteadily("http://web/")).ToList();
 
@@ -168,20 +168,20 @@ public sealed class ManagerTests(ITestOutputHelper output)
         Assert.True((long)report["incarnation"]! > incarnation);
         // What came after the backup and lives has its record and its address again, before anybody else could have it.
         Wait.Until("the late endpoint is back",
-            () => node.CliJson("endpoint", "ls").AsArray().Any(e => (string)e!["name"]! == "late" && (string)e["address4"]! == address));
+            () => node.Get("/v1/endpoints").AsArray().Any(e => (string)e!["name"]! == "late" && (string)e["address4"]! == address));
         Assert.Equal(20, early.Ask("http://web/", 20).Count);
         var next = Wait.Until("addresses are given out",
             () => node.TryCli("service", "create", "--network", ManagersCluster.Network, "next").Code == 0);
         Assert.NotEqual(address, (string)node.CliJson("service", "inspect", "next")[0]!["vip4"]!);
 
         // The disk is lost: the backup makes an empty machine of that name the manager again.
-        var id = (string)node.CliJson("status")["nodeId"]!;
+        var id = (string)node.Status()["nodeId"]!;
         node.Kill();
         Scratch.Remove(node.State);
         Directory.CreateDirectory(node.State);
         node.Start();
         node.Cli("restore", file);
-        Assert.Equal(id, (string)node.CliJson("status")["nodeId"]!);
+        Assert.Equal(id, (string)node.Status()["nodeId"]!);
         Assert.Contains(ManagersCluster.Network, Networks(node));
         Wait.Until("the new host allocates addresses",
             () => node.TryCli("service", "create", "--network", ManagersCluster.Network, "after").Code == 0);
@@ -226,13 +226,13 @@ public sealed class ManagerTests(ITestOutputHelper output)
             "again", () => nodes[2].TryCli("join", "--token", nodes[0].Cli("token", "show", "--quiet", "manager").Text, "--address",
                 nodes[2].Address, "--name", "node3", nodes[0].Address).Code == 0, TimeSpan.FromSeconds(60));
         ManagersCluster.UntilVoters(nodes[0], 3);
-        Assert.Equal(3, nodes[0].CliJson("node", "ls").AsArray().Count);
+        Assert.Equal(3, nodes[0].Get("/v1/nodes").AsArray().Count);
 
         // One that will not come back is removed for good, its place in the store with it.
         ManagersCluster.KillManager(nodes[2]);
         nodes[0].Cli("node", "rm", "--force", "node3");
         ManagersCluster.UntilVoters(nodes[0], 2);
-        Assert.Equal(2, nodes[0].CliJson("node", "ls").AsArray().Count);
+        Assert.Equal(2, nodes[0].Get("/v1/nodes").AsArray().Count);
 
         // If it does come back, it can leave, as every refusal tells it to.
         nodes[2].Start();

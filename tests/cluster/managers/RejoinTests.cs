@@ -207,7 +207,8 @@ public sealed class RejoinTests
         Converge(other, world.Nodes);
         ManagersCluster.UntilVoters(other, what == "demoted" ? 2 : 3, Limit);
         AssertUninterrupted(traffic);
-        Assert.Equal(what == "demoted", Directory.GetDirectories(node.State, "etcd-*").Length == 0);
+        // Without a manager's certificate it cannot ask the others' etcd, and keeps its store until they have served it for a while.
+        Wait.Until("only a manager has a store", () => what == "demoted" == (Directory.GetDirectories(node.State, "etcd-*").Length == 0));
     }
 
     [Fact]
@@ -269,7 +270,7 @@ public sealed class RejoinTests
         Converge(managers[0], managers);
         Repair(worker, "join", managers[0]);
         Converge(managers[0], world.Nodes);
-        Assert.Equal(id, (string)worker.CliJson("status")["nodeId"]!);
+        Assert.Equal(id, (string)worker.Status()["nodeId"]!);
         AssertUninterrupted(traffic);
     }
 }

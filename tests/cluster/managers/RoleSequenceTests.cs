@@ -32,9 +32,7 @@ public sealed class RoleSequenceTests(ITestOutputHelper output)
         Assert.All(Verbs.Concat(Faults), name => Assert.InRange(_counts.GetValueOrDefault(name), 5, int.MaxValue));
     }
 
-    private static List<JsonNode> Members(ClusterNode node) => node.TryCli("node", "ls", "--json") is { Code: 0 } list
-        ? [.. JsonNode.Parse(list.Output)!.AsArray().OfType<JsonNode>()]
-        : [];
+    private static List<JsonNode> Members(ClusterNode node) => [.. node.TryGet("/v1/nodes")?.AsArray().OfType<JsonNode>() ?? []];
 
     private static bool IsManager(List<JsonNode> members, ClusterNode node) =>
         members.Exists(member => (string?)member["name"] == node.Name && (string?)member["role"] == "manager");
@@ -148,13 +146,13 @@ public sealed class RoleSequenceTests(ITestOutputHelper output)
         ClusterNode? manager = null;
         Wait.Until("a manager accepts changes and all managers vote", () => (manager = nodes.FirstOrDefault(node =>
             IsManager(Members(node), node) && node.TryCli("node", "update", "--label-add", $"at={Guid.NewGuid():N}", node.Name).Code == 0
-            && node.TryCli("node", "ls", "--managers", "--json") is { Code: 0 } answer && JsonNode.Parse(answer.Output) is { } report
+            && node.TryGet("/v1/managers") is { } report
             && report["managers"]!.AsArray().Count is var count && (int)report["voters"]! == count && (int)report["reachable"]! == count))
             is not null, Recovery.Limit, seen);
         var members = Members(manager!);
         foreach (var node in nodes.Where(node => !members.Exists(member => (string?)member["name"] == node.Name)))
         {
-            Wait.Until($"{node.Name} has left", () => node.CliJson("status")["nodeId"] is null || node.TryCli("leave").Code == 0,
+            Wait.Until($"{node.Name} has left", () => node.Status()["nodeId"] is null || node.TryCli("leave").Code == 0,
                 Recovery.Limit, seen);
             Wait.Until($"{node.Name} has joined", () => node.TryCli("join", "--token", Recovery.Token(manager!), "--address", node.Address,
                 "--name", node.Name, manager!.Address).Code == 0, Recovery.Limit, seen);

@@ -47,7 +47,7 @@ public sealed class RollbackTests
         var loser = cluster.Attach("loser", worker, App, null, "--ip", "10.10.0.50");
         cluster.Attach("kept", worker, App, "web", "--ip", "10.10.0.51").Serve(80);
         Converge(manager, cluster.Nodes);
-        var revision = (long)worker.CliJson("status")["registryRevision"]!;
+        var revision = (long)worker.Status()["registryRevision"]!;
         worker.Stop();
         if (hasSnapshotClock)
             ShiftClock(manager, "-2d");
@@ -96,7 +96,7 @@ public sealed class RollbackTests
         manager.Cli("network", "update", "--encrypted", App);
         using var traffic = Traffic(world.Populate(worker), "web");
         Converge(manager, cluster.Nodes);
-        var revision = (long)worker.CliJson("status")["registryRevision"]!;
+        var revision = (long)worker.Status()["registryRevision"]!;
         var reconnect = BlockPorts(worker, "7373");
         RollBack(manager);
         for (var i = 0; i < revision; i++)

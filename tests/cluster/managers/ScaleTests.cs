@@ -55,7 +55,7 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
         });
         output.WriteLine($"{watch.Elapsed.TotalSeconds:0.0} s: {endpoints} endpoints made");
 
-        var revision = (long)node.CliJson("status")["registryRevision"]!;
+        var revision = (long)node.Status()["registryRevision"]!;
         // As nodes come up, not all in the same moment; that is what the restart below does.
         foreach (var some in joined.Chunk(100))
         {
@@ -65,7 +65,7 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
         }
         await filled.CancelAsync();
         await waiting;
-        Wait.Until("every node is ready", () => node.CliJson("node", "ls").AsArray().All(one => (string?)one!["state"] == "ready"),
+        Wait.Until("every node is ready", () => node.Get("/v1/nodes").AsArray().All(one => (string?)one!["state"] == "ready"),
             TimeSpan.FromMinutes(5));
         output.WriteLine($"{watch.Elapsed.TotalSeconds:0.0} s: every agent follows and sends a heartbeat a second");
 

@@ -54,7 +54,7 @@ public sealed class StarvedTests(Xunit.Abstractions.ITestOutputHelper output)
         nodes[0].Cli("network", "create", "--subnet", "10.60.0.0/16", "many");
         var client = world.Populate(nodes[3]);
         world.Populate(nodes[4]);
-        var ids = nodes.Skip(3).Select(n => (string)n.CliJson("status")["nodeId"]!).ToList();
+        var ids = nodes.Skip(3).Select(n => (string)n.Status()["nodeId"]!).ToList();
         using (var writer = new NodeApi(nodes[0]))
         {
             await Parallel.ForAsync(0, Endpoints, new ParallelOptions { MaxDegreeOfParallelism = 8 }, async (i, _) =>
@@ -91,7 +91,7 @@ public sealed class StarvedTests(Xunit.Abstractions.ITestOutputHelper output)
         spinners.End();
         quota.Dispose();
         ManagersCluster.UntilVoters(nodes[0], 3);
-        Wait.Until("all are ready again", () => nodes[0].CliJson("node", "ls").AsArray().All(n => (string)n!["state"]! == "ready"),
+        Wait.Until("all are ready again", () => nodes[0].Get("/v1/nodes").AsArray().All(n => (string)n!["state"]! == "ready"),
             TimeSpan.FromSeconds(60));
         var result = steady.Finish();
         var left = Kept(nodes[0].CliJson("endpoint", "ls", "--network", "many"));

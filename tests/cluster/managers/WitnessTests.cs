@@ -28,10 +28,10 @@ public sealed class WitnessTests
 
         first.Cli("node", "promote", second.Name);
         ManagersCluster.UntilVoters(first, 3);
-        Wait.Until("no single point of failure is left", () => first.CliJson("vip", "explain")[0]!["risks"]!.AsArray().Count == 0,
+        Wait.Until("no single point of failure is left", () => first.Get("/v1/vip-explain")[0]!["risks"]!.AsArray().Count == 0,
             seen: () => first.Cli("vip", "explain").Output);
         Assert.Contains("node1 witness", first.Cli("node", "ls", "--format", "{{.Name}} {{.Role}}").Lines);
-        Assert.True((bool)witness.CliJson("status")["witness"]!);
+        Assert.True((bool)witness.Status()["witness"]!);
 
         // Neither the witness's route nor its MTU restricts the network.
         first.Cli("network", "create", "--subnet", WitnessCluster.RoutedSubnet, "--mtu", "1450", "app");
@@ -39,11 +39,11 @@ public sealed class WitnessTests
         cluster.AddBackend("web1", first, "app", "web");
         CommandResult Fetch(string address) => Commands.In(cluster.Outside, "curl", "-sf", "-m", "2", $"http://{address}:8080/");
         Wait.Until("the second host publishes the port", () => Fetch(second.Address).Code == 0);
-        var revision = (long)first.CliJson("status")["registryRevision"]!;
-        Wait.Until("the witness has applied the service", () => (long)witness.CliJson("status")["appliedRevision"]! >= revision);
+        var revision = (long)first.Status()["registryRevision"]!;
+        Wait.Until("the witness has applied the service", () => (long)witness.Status()["appliedRevision"]! >= revision);
         Assert.NotEqual(0, Fetch(WitnessCluster.WitnessAddress).Code);
         Assert.Empty(witness.NetworkNamespaces);
-        Assert.Equal("absent", (string?)witness.CliJson("vip", "explain")[0]!["state"]);
+        Assert.Equal("absent", (string?)witness.Get("/v1/vip-explain")[0]!["state"]);
         // If the registry moved into etcd before the first election ended, no node may take the lease for 10 s (docs/managers.md).
         Wait.Until("the floating VIP has a holder", () => new[] { witness, first }.All(node =>
             Commands.Run("curl", "-s", "--unix-socket", node.Socket, "http://localhost/v1/health").Output.Contains("held by node")),

@@ -177,7 +177,7 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
         node.Start();
 
         Wait.Until("its new key is heard from behind NAT", () => world.Manager.Cli("tunnel", "ls").Output.Contains($"{node.Address}:40",
-            StringComparison.Ordinal) && node.CliJson("tunnel", "ls") is var own && (int)own["generation"]! == 2 && own["rotation"] is null,
+            StringComparison.Ordinal) && node.Get("/v1/tunnel") is var own && (int)own["generation"]! == 2 && own["rotation"] is null,
             TimeSpan.FromSeconds(90));
         world.UntilEcho();
         Assert.Equal(0, world.Judge.Readable);

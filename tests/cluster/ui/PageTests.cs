@@ -191,9 +191,9 @@ public sealed class PageTests
             ];
             Assert.All(refused, request => Assert.Equal("403", Status(request)));
             Assert.Equal("400", Status("-H", cookie, "-H", origin, "-d", drain, root + "run?dry-run=true"));
-            Assert.Equal("active", (string?)node.CliJson("node", "ls")[0]!["availability"]);
+            Assert.Equal("active", (string?)node.Get("/v1/nodes")[0]!["availability"]);
             Assert.Equal(mayChange ? "200" : "403", Status("-H", cookie, "-H", origin, "-d", drain, root + "run"));
-            Assert.Equal(mayChange ? "drain" : "active", (string?)node.CliJson("node", "ls")[0]!["availability"]);
+            Assert.Equal(mayChange ? "drain" : "active", (string?)node.Get("/v1/nodes")[0]!["availability"]);
 
             ui.Kill();
             Wait.Until("the server has ended with the command", () => Status(root) == "000");

@@ -159,7 +159,7 @@ public sealed class UntrackedContainerTests : IDisposable
         _lab.Two.Configure("agent.resync: 1h");
         _lab.Two.Stop();
         _lab.Two.Start();
-        Wait.Until("the daemon has applied the service", () => _lab.Two.CliJson("status")["services"]!.AsArray().Count > 0);
+        Wait.Until("the daemon has applied the service", () => _lab.Two.Status()["services"]!.AsArray().Count > 0);
 
         Commands.AsRootIn(_client.Netns, "nft", "flush", "map", "ip", table, "servers").Succeeded();
 
@@ -186,7 +186,7 @@ public sealed class UntrackedContainerTests : IDisposable
         if (viaNft)
         {
             _lab.Do("service update --balancer nft web");
-            Wait.Until("nftables alone has the service", () => (string?)_lab.Two.CliJson("status")["services"]![0]!["balancer"] == "nft");
+            Wait.Until("nftables alone has the service", () => (string?)_lab.Two.Status()["services"]![0]!["balancer"] == "nft");
         }
         var senders = BothFamilies.Select(web => _lab.Open(_client.Netns, web, udp: true)).ToList();
         senders.ForEach(sender => Follows(sender, "web1"));
@@ -278,7 +278,7 @@ public sealed class UntrackedContainerTests : IDisposable
     public void A_table_stays_until_the_connections_that_it_translated_have_ended()
     {
         _lab.Do("service update --balancer nft web");
-        Wait.Until("nftables alone has the service", () => (string?)_lab.Two.CliJson("status")["services"]![0]!["balancer"] == "nft");
+        Wait.Until("nftables alone has the service", () => (string?)_lab.Two.Status()["services"]![0]!["balancer"] == "nft");
         var held = BothFamilies.Select(web => _lab.Open(_client.Netns, web)).ToList();
 
         _lab.Do("service update --balancer auto web");
@@ -327,7 +327,7 @@ public sealed class UntrackedContainerTests : IDisposable
     private void Resync()
     {
         var revision = (long)_lab.Cluster.AddContainer("later", _lab.Two).Attach("app")["revision"]!;
-        Wait.Until("the node has read the kernel", () => (long)_lab.Two.CliJson("status")["comparedRevision"]! >= revision);
+        Wait.Until("the node has read the kernel", () => (long)_lab.Two.Status()["comparedRevision"]! >= revision);
     }
 
     private string Ruleset() => Commands.AsRootIn(_client.Netns, "nft", "list", "ruleset").Succeeded().Output;

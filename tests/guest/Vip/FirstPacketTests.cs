@@ -21,6 +21,6 @@ public sealed class FirstPacketTests
         var connections = Commands.In(two.NetworkNamespace(network.Name), "ipvsadm", "-Lnc").Succeeded().Lines;
         Assert.Contains(connections, line => line.StartsWith("TCP", StringComparison.Ordinal));
         Assert.Contains(connections, line => line.StartsWith("UDP", StringComparison.Ordinal));
-        Assert.False((bool)two.CliJson("tunnel", "ls")["userspace"]!);
+        Assert.False((bool)two.Get("/v1/tunnel")["userspace"]!);
     }
 }

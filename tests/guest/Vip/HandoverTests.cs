@@ -92,7 +92,7 @@ public sealed class HandoverTests : IDisposable
         var settings = File.ReadAllText($"{_lab.Two.Directory}/config.yaml");
 
         Restart("vip.balancer: ipvs\n");
-        Wait.Until("IPVS has the service", () => (string?)_lab.Two.CliJson("status")["services"]!.AsArray()
+        Wait.Until("IPVS has the service", () => (string?)_lab.Two.Status()["services"]!.AsArray()
             .SingleOrDefault()?["balancer"] == "ipvs" && HasBalancerTable(backend));
         Wait.Until("IPVS delivers the client's address", () => _lab.Ask(inner, Web)[1] == client.Address);
         held.AddRange(_lab.Open(inner, Web), _lab.Open(client.Netns, Web));

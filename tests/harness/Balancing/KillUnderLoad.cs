@@ -28,11 +28,11 @@ public static class KillUnderLoad
         foreach (var node in cluster.Nodes)
         {
             Wait.Until($"{node.Name} has both backends",
-                () => node.CliJson("service", "backends", Service).AsArray().Count(backend => (double)backend!["share"]! > 0) == 2);
+                () => node.Get($"/v1/services/{Service}/backends").AsArray().Count(backend => (double)backend!["share"]! > 0) == 2);
             Settle(node);
         }
         var vip = IPAddress.Parse((string)manager.CliJson("service", "inspect", Service)[0]!["vip4"]!);
-        var path = manager.CliJson("status")["services"]!.AsArray().Single(entry => (string)entry!["name"]! == Service)!;
+        var path = manager.Status()["services"]!.AsArray().Single(entry => (string)entry!["name"]! == Service)!;
         Assert.Equal(balancer, ((string)path["balancer"]!).Split('+')[0]);
 
         using var load = new ConnectionLoad(client.Netns, new IPEndPoint(vip, Port));
@@ -65,7 +65,7 @@ public static class KillUnderLoad
         Wait.Until($"{count:0} connections", () => load.Elapsed >= end && load.Begun >= count, TimeSpan.FromMinutes(2));
     }
 
-    private static void Settle(ClusterNode node) => Wait.Until($"{node.Name} is up to date", () => node.CliJson("status") is var status
+    private static void Settle(ClusterNode node) => Wait.Until($"{node.Name} is up to date", () => node.Status() is var status
         && (bool)status["managersReachable"]!
         && (long)status["appliedRevision"]! == (long)status["registryRevision"]!, TimeSpan.FromSeconds(60));
 }

@@ -1,10 +1,5 @@
-using System.Diagnostics;
 using System.Globalization;
-using System.Net;
-using System.Net.Http.Json;
-using System.Net.Sockets;
 using System.Text.Json.Nodes;
-using OverlayNet.Kernel;
 
 namespace OverlayNet.TestHarness.Managers;
 
@@ -57,13 +52,13 @@ public sealed class ManagersCluster : IDisposable
         "--address", node.Address, "--name", node.Name, Nodes[0].Address);
 
     /// <summary>What a manager says of the managers.</summary>
-    public static JsonNode Managers(ClusterNode node) => node.CliJson("node", "ls", "--managers");
+    public static JsonNode Managers(ClusterNode node) => node.Get("/v1/managers");
 
     /// <param name="patience">Null: a minute.</param>
     public static void UntilVoters(ClusterNode node, int voters, TimeSpan? patience = null) => Wait.Until(
         $"{node.Name} sees {Cluster.Number(voters)} voters that answer",
-        () => node.TryCli("node", "ls", "--managers", "--json") is { Code: 0 } answer && JsonNode.Parse(answer.Output) is var report
-            && (int)report!["voters"]! == voters && (int)report["reachable"]! == voters && (bool)report["writable"]!,
+        () => node.TryGet("/v1/managers") is { } report
+            && (int)report["voters"]! == voters && (int)report["reachable"]! == voters && (bool)report["writable"]!,
         patience ?? TimeSpan.FromSeconds(60), () => node.TryCli("node", "ls").ToString());
 
     public int Leader() => Nodes.ToList().FindIndex(
@@ -93,136 +88,4 @@ public sealed class ManagersCluster : IDisposable
     public static void Signal(int pid, string signal) => Commands.Run("kill", $"-{signal}", Cluster.Number(pid));
 
     public void Dispose() => Cluster.Dispose();
-}
-
-/// <summary>The API of a node's daemon, without the start of a program for each request.</summary>
-public sealed class NodeApi : IDisposable
-{
-    private readonly HttpClient _http;
-
-    /// <param name="timeout">Of a call; null: 20 s.</param>
-    public NodeApi(ClusterNode node, TimeSpan? timeout = null)
-    {
-        var socket = node.Socket;
-        _http = new HttpClient(UnixHttp.Handler(socket))
-        {
-            BaseAddress = new Uri("http://localhost"),
-            Timeout = timeout ?? TimeSpan.FromSeconds(20),
-        };
-    }
-
-    /// <returns>With the revision at which the write can be seen; 0 when there is none.</returns>
-    public async Task<(HttpStatusCode Status, JsonNode? Body, long Revision)> WriteAsync(HttpMethod method, string path,
-        JsonNode? body = null)
-    {
-        using var request = new HttpRequestMessage(method, path);
-        if (body is not null)
-            request.Content = JsonContent.Create(body);
-        using var response = await _http.SendAsync(request);
-        var text = await response.Content.ReadAsStringAsync();
-        var revision = response.Headers.TryGetValues(OverlayNet.Contracts.Protocol.RevisionHeader, out var header)
-            ? long.Parse(header.First(), CultureInfo.InvariantCulture)
-            : 0;
-        return (response.StatusCode, text.Length == 0 ? null : JsonNode.Parse(text), revision);
-    }
-
-    /// <summary>The lines of a stream, as they come.</summary>
-    public async IAsyncEnumerable<string> LinesAsync(
-        string path, [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancel)
-    {
-        using var response = await _http.GetAsync(path, HttpCompletionOption.ResponseHeadersRead, cancel);
-        if (!response.IsSuccessStatusCode)
-            yield break;
-        using var reader = new StreamReader(await response.Content.ReadAsStreamAsync(cancel));
-        while (await reader.ReadLineAsync(cancel) is { } line)
-        {
-            if (line.Length > 0)
-                yield return line;
-        }
-    }
-
-    public async Task<(HttpStatusCode Status, JsonNode? Body, string Read)> SendAsync(HttpMethod method, string path, JsonNode? body = null)
-    {
-        using var request = new HttpRequestMessage(method, path);
-        if (body is not null)
-            request.Content = JsonContent.Create(body);
-        using var response = await _http.SendAsync(request);
-        var text = await response.Content.ReadAsStringAsync();
-        return (response.StatusCode, text.Length == 0 ? null : JsonNode.Parse(text),
-            response.Headers.TryGetValues("X-OverlayNet-Read", out var read) ? read.First() : "");
-    }
-
-    public Task<(HttpStatusCode Status, JsonNode? Body, string Read)> CreateNetworkAsync(string name, string subnet) =>
-        SendAsync(HttpMethod.Post, "/v1/networks", new JsonObject { ["name"] = name, ["subnet"] = subnet, ["allowOverlap"] = true });
-
-    public void Dispose() => _http.Dispose();
-}
-
-/// <summary>Writes through one manager after the other for as long as it runs, and remembers what was acknowledged, and when.</summary>
-public sealed class SteadyWriter : IDisposable
-{
-    private readonly CancellationTokenSource _stop = new();
-    private readonly List<NodeApi> _apis;
-    private readonly Task _run;
-    private readonly string _prefix;
-    private long _last = Stopwatch.GetTimestamp();
-    private TimeSpan _gap;
-
-    public SteadyWriter(string prefix, params IEnumerable<ClusterNode> nodes)
-    {
-        _prefix = prefix;
-        _apis = [.. nodes.Select(n => new NodeApi(n))];
-        _run = Task.Run(RunAsync);
-    }
-
-    public List<string> Acknowledged { get; } = [];
-
-    public List<string> Refusals { get; } = [];
-
-    /// <summary>The longest time between two acknowledged writes, the first of which began after the second had been possible.</summary>
-    public TimeSpan LongestGap => _gap;
-
-    public void Stop()
-    {
-        _stop.Cancel();
-        _run.GetAwaiter().GetResult();
-    }
-
-    public void Dispose()
-    {
-        _stop.Cancel();
-        _run.Wait(TimeSpan.FromSeconds(30));
-        foreach (var api in _apis)
-            api.Dispose();
-    }
-
-    private async Task RunAsync()
-    {
-        for (var i = 0; !_stop.IsCancellationRequested; i++)
-        {
-            var name = $"{_prefix}{Cluster.Number(i)}";
-            try
-            {
-                var (status, body, _) = await _apis[i % _apis.Count].CreateNetworkAsync(name,
-                    $"10.{Cluster.Number(100 + (i / 250 % 100))}.{Cluster.Number(i % 250)}.0/24");
-                if (status == HttpStatusCode.Created)
-                {
-                    var now = Stopwatch.GetTimestamp();
-                    var gap = Stopwatch.GetElapsedTime(_last, now);
-                    _gap = gap > _gap ? gap : _gap;
-                    _last = now;
-                    Acknowledged.Add(name);
-                }
-                else
-                {
-                    Refusals.Add($"{(int)status} {body}");
-                }
-            }
-            catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
-            {
-                Refusals.Add(e.Message);
-            }
-            await Task.Delay(30);
-        }
-    }
 }

@@ -75,7 +75,7 @@ public static class Recovery
         var mark = Guid.NewGuid().ToString("N");
         Wait.Until("the cluster has converged", () =>
         {
-            if (manager.TryCli("node", "inspect", manager.Name).Output.Contains(mark, StringComparison.Ordinal))
+            if (manager.TryGet($"/v1/nodes/{manager.Name}")?.ToJsonString().Contains(mark, StringComparison.Ordinal) is true)
                 return nodes.Select(Registry).Distinct().ToList() is [var only] && only.Contains(mark, StringComparison.Ordinal)
                     && nodes.All(node => Errors(node).Count == 0);
             manager.TryCli("node", "update", "--label-add", $"mark={mark}", manager.Name);
@@ -134,7 +134,7 @@ public static class Recovery
 
     private static List<string> Errors(ClusterNode node) =>
     [
-        .. node.CliJson("status")["parts"]!.AsArray().Where(part => !(bool)part!["ok"]! && (string)part["name"]! != "dns")
+        .. node.Status()["parts"]!.AsArray().Where(part => !(bool)part!["ok"]! && (string)part["name"]! != "dns")
             .Select(part => (string?)part!["lastError"] ?? ""),
     ];
 

@@ -58,7 +58,7 @@ public class DockerCluster : IDisposable
     /// <summary>Endpoints of containers, as the registry has them.</summary>
     public IReadOnlyList<(string Name, string Address, string State)> Endpoints(string network) =>
     [
-        .. Manager.CliJson("endpoint", "ls", "--network", network).AsArray()
+        .. Manager.Get($"/v1/endpoints?network={network}").AsArray()
             .Where(endpoint => (string?)endpoint!["kind"] == "container")
             .Select(endpoint => ((string)endpoint!["name"]!, (string)endpoint["address4"]!, (string)endpoint["state"]!)),
     ];

@@ -21,7 +21,7 @@ public sealed class ServicePool(Container client, string network, string service
                 .Any(words => words.FirstOrDefault() == backend && words.Contains(state)),
             timeout, () => Table);
         Wait.Until("the client's node is up to date",
-            () => client.Node.CliJson("status") is var status && (long)status["appliedRevision"]! >= (long)status["registryRevision"]!);
+            () => client.Node.Status() is var status && (long)status["appliedRevision"]! >= (long)status["registryRevision"]!);
     }
 
     /// <summary>Asserts that no request fails and that exactly these backends answer.</summary>

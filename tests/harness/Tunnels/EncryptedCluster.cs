@@ -32,7 +32,7 @@ public sealed class EncryptedCluster : IDisposable
     public Container Server { get; }
 
     public static void UntilKeys(ClusterNode manager) => Wait.Until("every node has its key, and is ready",
-        () => manager.CliJson("node", "ls").AsArray().All(node => node!["tunnel"] is not null && (string?)node["state"] == "ready"),
+        () => manager.Get("/v1/nodes").AsArray().All(node => node!["tunnel"] is not null && (string?)node["state"] == "ready"),
         seen: () => "without WireGuard in the kernel: apt-get install wireguard-go wireguard-tools");
 
     public static string TunnelOf(ClusterNode node) => node.NetworkNamespace("_tunnel");

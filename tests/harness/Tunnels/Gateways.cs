@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using static OverlayNet.TestHarness.Managers.Recovery;
 
 namespace OverlayNet.TestHarness.Tunnels;
@@ -39,10 +40,11 @@ public static class Gateways
         Assert.Contains("number 2 is in use", other.Manager.Cli("tunnel", "rotate", "--all").Output, StringComparison.Ordinal);
 
         foreach (var node in sites.Cluster.Nodes)
-            Wait.Until($"{node.Name} has finished", () => node.CliJson("tunnel", "ls") is var own && (int)own["generation"]! == 2
+            Wait.Until($"{node.Name} has finished", () => node.Get("/v1/tunnel") is var own && (int)own["generation"]! == 2
                 && own["rotation"] is null, Limit, () => Status(node));
         Array.ForEach([home, other], site => Converge(site.Manager, site.Nodes));
-        Assert.Matches(NoneLost, sender.End());
+        var report = sender.End();
+        Assert.True(Regex.IsMatch(report, NoneLost), report);
         home.UntilWay(other, "gateway");
         Assert.Matches(@"peers connected, [12] reached through a gateway", Status(home.Manager));
     }

@@ -67,7 +67,7 @@ public sealed class Sites : IDisposable
     {
         foreach (var node in from)
             Wait.Until($"the route from {node.Name} to {to.Name} is {route}",
-                () => node.CliJson("peer", "ls").AsArray().Any(peer => (string?)peer!["ways"]![to.Name] == route),
+                () => node.Get("/v1/peering").AsArray().Any(peer => (string?)peer!["ways"]![to.Name] == route),
                 TimeSpan.FromSeconds(90));
     }
 

@@ -34,7 +34,7 @@ public sealed class NspawnTests(CniCluster world) : IClassFixture<CniCluster>
             Assert.All(machine.Run("curl", "-4", "-s", "-m", "20", "http://web/?[1-20]").Succeeded().Lines,
                 answer => Assert.EndsWith($" {address}", answer, StringComparison.Ordinal));
         }
-        Wait.Until("it is withdrawn", () => one.CliJson("endpoint", "ls").AsArray().All(endpoint => (string)endpoint!["name"]! != "m1"));
+        Wait.Until("it is withdrawn", () => one.Get("/v1/endpoints").AsArray().All(endpoint => (string)endpoint!["name"]! != "m1"));
         Assert.All(client.Ask("http://web/", 20), answer => Assert.StartsWith("bare ", answer, StringComparison.Ordinal));
     }
 }

@@ -35,7 +35,7 @@ public sealed class CniCluster : IDisposable
         $$"""{"cniVersion":"{{version}}","name":"{{name}}","type":"overlaynet","socket":"{{(node ?? Manager).Socket}}"{{more}}}""";
 
     /// <summary>The endpoints that came by CNI, by their container's id.</summary>
-    public IReadOnlyDictionary<string, JsonNode> Endpoints() => Manager.CliJson("endpoint", "ls").AsArray()
+    public IReadOnlyDictionary<string, JsonNode> Endpoints() => Manager.Get("/v1/endpoints").AsArray()
         .Where(endpoint => endpoint!["labels"]?["overlaynet.cni.container"] is not null)
         .ToDictionary(endpoint => (string)endpoint!["labels"]!["overlaynet.cni.container"]!, endpoint => endpoint!);
 

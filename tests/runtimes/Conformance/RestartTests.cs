@@ -46,8 +46,8 @@ public sealed class RestartTests : IDisposable
     public void Without_a_majority_of_the_managers_stopped_containers_start_again()
     {
         Manager.Cli("node", "promote", Worker.Name);
-        Wait.Until("both managers vote", () => Manager.TryCli("node", "ls", "--managers", "--json") is { Code: 0 } answer
-            && JsonNode.Parse(answer.Output) is { } report && (int)report["voters"]! == 2 && (bool)report["writable"]!,
+        Wait.Until("both managers vote", () => Manager.TryGet("/v1/managers") is { } report
+            && (int)report["voters"]! == 2 && (bool)report["writable"]!,
             TimeSpan.FromSeconds(120));
         var before = StartAndStop();
 
@@ -113,7 +113,7 @@ public sealed class RestartTests : IDisposable
         Manager.Cli("restore", "--force", backup);
         Wait.Until("both nodes have the running container", () => _cluster.Nodes.All(node => Addresses(node) is [var one]
             && one.StartsWith($"taker {address[1]} ", StringComparison.Ordinal)
-            && (long)node.CliJson("status")["appliedRevision"]! >= (long)Manager.CliJson("status")["registryRevision"]!));
+            && (long)node.Status()["appliedRevision"]! >= (long)Manager.Status()["registryRevision"]!));
         Wait.Until("addresses are allocated", () => Manager.TryCli("service", "create", "--network", "app", "next").Code == 0);
         Manager.Stop();
 

@@ -33,7 +33,7 @@ public abstract class DockerBootScenarios(DockerCluster cluster) : IDisposable
             node.Start();
         }
         Wait.Until("every node has its key", () =>
-            cluster.Manager.CliJson("node", "ls").AsArray().All(node => node!["tunnel"] is not null));
+            cluster.Manager.Get("/v1/nodes").AsArray().All(node => node!["tunnel"] is not null));
         cluster.CreateNetwork("cut-net", "--subnet", "10.71.0.0/24", "--subnet6", "fd00:71::/64");
         cluster.CreateNetwork("cut-safe", "--encrypted");
         cluster.Manager.Cli("service", "create", "--network", "cut-net", "--port", "8471:80", "--health", "tcp:80", "shop");

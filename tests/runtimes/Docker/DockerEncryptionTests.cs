@@ -15,7 +15,7 @@ public sealed class DockerEncryptionTests(DockerCluster cluster) : IClassFixture
             node.Start();
         }
         Wait.Until("every node has its key",
-            () => cluster.Manager.CliJson("node", "ls").AsArray().All(node => node!["tunnel"] is not null));
+            () => cluster.Manager.Get("/v1/nodes").AsArray().All(node => node!["tunnel"] is not null));
         var (one, two) = (cluster.Hosts[0], cluster.Hosts[1]);
 
         one.Run("network", "create", "-d", "overlaynet", "--ipam-driver", "overlaynet", "-o", "encrypted", "secret");
@@ -25,6 +25,6 @@ public sealed class DockerEncryptionTests(DockerCluster cluster) : IClassFixture
             host.Run("run", "-d", "--name", $"on-{host.Node.Name}", "--network", "secret", Images.Busybox, "sleep", "1d");
         var address = two.Address("on-node2", "secret");
         Wait.Until("a large echo", () => one.Exec("on-node1", "ping", "-c", "1", "-W", "2", "-s", "9000", address).Code == 0);
-        Assert.InRange((long)cluster.Manager.CliJson("tunnel", "ls")["peers"]![0]!["sentBytes"]!, 9000, long.MaxValue);
+        Assert.InRange((long)cluster.Manager.Get("/v1/tunnel")["peers"]![0]!["sentBytes"]!, 9000, long.MaxValue);
     }
 }

@@ -56,8 +56,8 @@ public abstract class DockerNetworksScenarios(DockerCluster cluster)
         string[] route = [$"--net=/proc/{_one.Inspect("first1")["State"]!["Pid"]}/ns/net", "ip", "route"];
         Commands.Run("nsenter", [.. route, "add", "default", "via", restored]).Succeeded();
         cluster.Manager.Cli("service", "create", "--network", "m-first", "later");
-        var revision = (long)cluster.Manager.CliJson("status")["registryRevision"]!;
-        Wait.Until("a resync", () => (long)_one.Node.CliJson("status")["comparedRevision"]! >= revision, TimeSpan.FromMinutes(3));
+        var revision = (long)cluster.Manager.Status()["registryRevision"]!;
+        Wait.Until("a resync", () => (long)_one.Node.Status()["comparedRevision"]! >= revision, TimeSpan.FromMinutes(3));
         Assert.Equal([restored, "10.82.0.1"], DefaultGateways("first1"));
         Commands.Run("nsenter", [.. route, "del", "default", "via", restored]).Succeeded();
 

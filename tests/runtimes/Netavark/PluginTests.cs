@@ -30,6 +30,6 @@ public sealed class PluginTests
         string Plugin(string verb) => Commands.Run("sh", "-c", "printf %s \"$0\" | \"$@\"", call, Path.Combine(Tree.Out, "overlaynet"),
             "--socket", container.Node.Socket, "netavark", verb, container.NetnsPath).Succeeded().Output;
 
-        IEnumerable<string?> EndpointNames() => cluster.Nodes[0].CliJson("endpoint", "ls").AsArray().Select(one => (string?)one!["name"]);
+        IEnumerable<string?> EndpointNames() => cluster.Nodes[0].Get("/v1/endpoints").AsArray().Select(one => (string?)one!["name"]);
     }
 }

@@ -63,7 +63,7 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
         pool.IsServedBy("by-label");
         Podman("unpause", "checked");
         pool.Await("checked", "healthy");
-        var status = Worker.CliJson("status")["parts"]!.AsArray().Single(part => (string?)part!["name"] == "podman")!;
+        var status = Worker.Status()["parts"]!.AsArray().Single(part => (string?)part!["name"] == "podman")!;
         Assert.Contains("connected to podman", (string)status["detail"]!, StringComparison.Ordinal);
         Assert.True((bool)status["ok"]!, status.ToJsonString());
 

@@ -107,7 +107,7 @@ public sealed class NetavarkPodmanTests(CniCluster world) : IClassFixture<CniClu
         two.Run("rm", "--force", "--time", "0", "web-two").Succeeded();
         Assert.All(client.Ask("http://web/", 20), answer => Assert.Equal("web-one", answer));
         one.Run("rm", "--force", "--time", "0", "web-one").Succeeded();
-        Assert.DoesNotContain(world.Cluster.Nodes[0].CliJson("endpoint", "ls").AsArray(),
+        Assert.DoesNotContain(world.Cluster.Nodes[0].Get("/v1/endpoints").AsArray(),
             endpoint => endpoint!["labels"]?["overlaynet.netavark.container"] is not null);
     }
 

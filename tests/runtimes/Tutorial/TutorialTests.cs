@@ -18,7 +18,7 @@ public abstract class TutorialScenarios(DockerCluster cluster, ITestOutputHelper
         // It has the service's labels, and does not listen.
         hosts.Run(1, "docker compose run --detach --name migration proxy sleep 1d").Succeeded();
         Wait.Until("the container is known", () => cluster.Manager.TryCli("endpoint", "inspect", "migration").Code == 0);
-        Assert.Equal(2, cluster.Manager.CliJson("service", "backends", "proxy").AsArray().Count);
+        Assert.Equal(2, cluster.Manager.Get("/v1/services/proxy/backends").AsArray().Count);
         hosts.Run(1, "docker rm --force migration").Succeeded();
 
         // Each client reaches all three copies, although one runs on its own host and has the service's name as a Docker alias.

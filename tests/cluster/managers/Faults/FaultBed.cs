@@ -99,8 +99,7 @@ public sealed class FaultBed : IDisposable
         foreach (var node in Nodes)
         {
             Wait.Until($"{said}: all is well at {node.Name}",
-                () => node.TryCli("node", "ls", "--managers", "--json") is { Code: 0 } answer
-                    && JsonNode.Parse(answer.Output)! is var report && (int)report["reachable"]! == 3 && (bool)report["writable"]!,
+                () => node.TryGet("/v1/managers") is { } report && (int)report["reachable"]! == 3 && (bool)report["writable"]!,
                 Healed, () => string.Join(
                     '\n', Nodes.Select(n => $"{n.TryCli("node", "ls")}\n{string.Join('\n', File.ReadLines(n.LogFile).TakeLast(15))}")));
         }
