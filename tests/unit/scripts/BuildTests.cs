@@ -57,6 +57,16 @@ public sealed class BuildTests : IDisposable
         Assert.Equal(1, Compilations);
     }
 
+    [Fact]
+    public void Strict_turns_the_analyzers_on()
+    {
+        _tree.StandIn("path/dotnet", """echo "analyzers $RunAnalyzers" >>calls""");
+
+        _tree.Run("tools/build", "--strict");
+
+        Assert.Contains("analyzers true", _tree.Calls);
+    }
+
     /// <summary>The SDK would append the commit's hash, and then compile every project again after each commit.</summary>
     [Fact]
     public void No_commit_is_compiled_into_an_assembly() =>
