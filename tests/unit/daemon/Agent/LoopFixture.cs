@@ -8,11 +8,11 @@ using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
 
 namespace OverlayNet.UnitTests.Daemon.Agent;
 
-/// <summary>A node's loop over a fake manager and a fake data plane. The node has the endpoints e1, e2 and e3, and the clock is a
-/// test's.</summary>
+/// <summary>A node's loop over a fake manager and a fake data plane. The node has the endpoints e1, e2 and e3, whose namespaces
+/// are gone, and the clock is a test's.</summary>
 internal sealed class LoopFixture : IAsyncDisposable
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(60), Resync = TimeSpan.FromSeconds(3);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60), Resync = TimeSpan.FromSeconds(3);
     private readonly TempDirectory _directory = new();
     private readonly CancellationTokenSource _stop = new();
     private readonly List<Task> _running = [];
@@ -24,8 +24,10 @@ internal sealed class LoopFixture : IAsyncDisposable
     {
         var file = new SnapshotFile(_directory.Path);
         if (known)
-            file.Save(
-                With([Own(NodeA, 2), .. Enumerable.Range(1, 3).Select(i => Endpoint($"e{i}", NodeA, 10 + i, netns: $"/proc/{i}/ns/net"))]));
+        {
+            var endpoints = Enumerable.Range(1, 3).Select(i => Endpoint($"e{i}", NodeA, 10 + i, netns: $"{_directory.Path}/netns{i}"));
+            file.Save(With([Own(NodeA, 2), .. endpoints]));
+        }
         Follower = new SnapshotFollower(Manager.Client(), file, TimeProvider.System, NullLogger<SnapshotFollower>.Instance);
         Follower.Load();
         Reconciler = new Reconciler(Follower, Plane, Resync, Time, NullLogger<Reconciler>.Instance);
@@ -70,7 +72,7 @@ internal sealed class LoopFixture : IAsyncDisposable
     {
         await _stop.CancelAsync();
         Reconciler.Dispose();
-        await Task.WhenAll(_running).WaitAsync(Patience);
+        await Task.WhenAll(_running).WaitAsync(Timeout);
     }
 
     public async ValueTask DisposeAsync()

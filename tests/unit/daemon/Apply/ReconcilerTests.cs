@@ -13,10 +13,10 @@ public sealed class ReconcilerTests
     {
         await using var loop = new LoopFixture();
         loop.Start();
-        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Patience);
+        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Timeout);
 
         var revision = await loop.Change(Nothing);
-        var outcome = await loop.Reconciler.ApplyThroughAsync(revision).WaitAsync(LoopFixture.Patience);
+        var outcome = await loop.Reconciler.ApplyThroughAsync(revision).WaitAsync(LoopFixture.Timeout);
 
         Assert.Equal(revision, outcome.Revision);
         Assert.True(loop.Plane.Calls[0].Whole);
@@ -29,7 +29,7 @@ public sealed class ReconcilerTests
     {
         await using var loop = new LoopFixture();
         loop.Start();
-        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Patience);
+        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Timeout);
         int Compared() => loop.Plane.Calls.Count(call => call.Whole);
 
         loop.Time.Advance(LoopFixture.Resync);
@@ -47,8 +47,8 @@ public sealed class ReconcilerTests
         await using var loop = new LoopFixture();
         using var hanging = new SemaphoreSlim(0);
         loop.Start();
-        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Patience);
-        loop.Plane.Applying = revision => hanging.Wait(revision > 7 ? LoopFixture.Patience : TimeSpan.Zero);
+        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Timeout);
+        loop.Plane.Applying = revision => hanging.Wait(revision > 7 ? LoopFixture.Timeout : TimeSpan.Zero);
 
         loop.Time.Advance(TimeSpan.FromMinutes(5));
         await Eventually.True(() => loop.Reconciler.BusyFor == TimeSpan.Zero);
@@ -75,7 +75,7 @@ public sealed class ReconcilerTests
         await stream.Send(
             new WatchMessage { Revision = 3, Snapshot = new RegistrySnapshot { ClusterId = "c", ClusterDomain = "d", Revision = 3 } });
 
-        await loop.Reconciler.ApplyThroughAsync(3).WaitAsync(LoopFixture.Patience);
+        await loop.Reconciler.ApplyThroughAsync(3).WaitAsync(LoopFixture.Timeout);
     }
 
     [Fact]
@@ -91,7 +91,7 @@ public sealed class ReconcilerTests
         await Eventually.True(() => loop.Reconciler.Last.Errors.GetValueOrDefault("") == "no space left on device");
 
         var revision = await loop.Change(Nothing);
-        var outcome = await loop.Reconciler.ApplyThroughAsync(revision).WaitAsync(LoopFixture.Patience);
+        var outcome = await loop.Reconciler.ApplyThroughAsync(revision).WaitAsync(LoopFixture.Timeout);
 
         Assert.Empty(outcome.Errors);
     }
@@ -117,13 +117,13 @@ public sealed class ReconcilerTests
         await using var loop = new LoopFixture();
         loop.Manager.Answer = _ => System.Net.HttpStatusCode.ServiceUnavailable;
         loop.Start();
-        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Patience);
+        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Timeout);
         loop.Journal.Remove("e1", durably: false);
-        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Patience);
+        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Timeout);
         Assert.Equal(["e1"], loop.Follower.Committed.Endpoints.Keys.Except(loop.Plane.Last!.Endpoints.Keys));
 
         var revision = await loop.Change(new RegistryChange { DeletedKind = "endpoint", DeletedId = "e1" });
-        await loop.Reconciler.ApplyThroughAsync(revision).WaitAsync(LoopFixture.Patience);
+        await loop.Reconciler.ApplyThroughAsync(revision).WaitAsync(LoopFixture.Timeout);
 
         Assert.Same(loop.Follower.Committed, loop.Plane.Last);
     }
@@ -139,7 +139,7 @@ public sealed class ReconcilerTests
             loop.Start();
             // Before the loop runs, while it applies, and while changes come.
             if (i % 3 > 0)
-                await applying.Task.WaitAsync(LoopFixture.Patience);
+                await applying.Task.WaitAsync(LoopFixture.Timeout);
             if (i % 3 > 1)
                 await loop.Change(Nothing);
 
