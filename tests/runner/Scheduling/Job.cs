@@ -11,8 +11,8 @@ internal sealed record Job(string Name, IReadOnlyList<Test> Tests)
 
     public int Cases => Tests.Sum(test => test.Method.Cases);
 
-    /// <summary>A guest keeps a processor busy, and exceeds its timeouts when it has to share one.</summary>
-    private int Weight => Kind == Test.Guest ? 2 : 1;
+    /// <summary>A guest keeps a processor busy, and exceeds its timeouts when it has to share one. The unit tests use them all.</summary>
+    private int Weight => Kind switch { Test.Unit => 3, Test.Guest => 2, _ => 1 };
 
     /// <summary>In the order of their first tests.</summary>
     public static List<Job> Group(IEnumerable<Test> tests) => [.. tests.GroupBy(NameOf).Select(group => new Job(group.Key, [.. group]))];
@@ -27,9 +27,10 @@ internal sealed record Job(string Name, IReadOnlyList<Test> Tests)
     /// <returns>Null: none may.</returns>
     public static Job? Next(IReadOnlyList<Job> waiting, IReadOnlyCollection<Job> running, int processors, bool programsBuilt, double idle)
     {
-        // Unit tests keep all processors busy by themselves.
-        if (!programsBuilt || running.Any(job => job.Kind == Test.Unit))
-            return waiting.FirstOrDefault(job => job.Kind == Test.Unit);
+        if (waiting.FirstOrDefault(job => job.Kind == Test.Unit) is { } unit)
+            return unit;
+        if (!programsBuilt)
+            return null;
         if (waiting.FirstOrDefault(job => !job.Timing) is { } ordinary)
             return running.Sum(job => job.Weight) + ordinary.Weight <= (idle >= MinIdle ? 5 : 2) * processors ? ordinary : null;
         var fits = running.Count < (idle >= MinIdleForTiming ? 2 : 1) * processors;

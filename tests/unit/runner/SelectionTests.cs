@@ -50,13 +50,14 @@ public sealed class SelectionTests
         Job.Group(Selection.Of(All, [])).Select(job => $"{job.Name} {job.Cases}"));
 
     [Fact]
-    public void Other_jobs_wait_for_the_programs_and_for_the_unit_tests()
+    public void Other_jobs_wait_for_the_programs_and_only_one_runs_beside_busy_unit_tests()
     {
         var jobs = Job.Group([Answers, UnitDns]);
 
         Assert.Same(jobs[1], Job.Next(jobs, [], processors: 2, programsBuilt: false, idle: 1));
         Assert.Null(Job.Next([jobs[0]], [], processors: 2, programsBuilt: false, idle: 1));
-        Assert.Null(Job.Next([jobs[0]], [jobs[1]], processors: 2, programsBuilt: true, idle: 1));
+        Assert.Same(jobs[0], Job.Next([jobs[0]], [jobs[1]], processors: 2, programsBuilt: true, idle: 0));
+        Assert.Null(Job.Next([jobs[0]], jobs, processors: 2, programsBuilt: true, idle: 0));
         Assert.Same(jobs[0], Job.Next([jobs[0]], [], processors: 2, programsBuilt: true, idle: 1));
     }
 
