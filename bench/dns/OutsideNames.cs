@@ -20,7 +20,7 @@ internal sealed class OutsideNames(string directory, int names)
     private static readonly TimeSpan Gap = TimeSpan.FromMilliseconds(100);
 
     /// <summary>As C libraries ask with the resolv.conf of a container: again after a second, five times.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1);
     private const int Attempts = 5;
 
     public static readonly string[] Servers = ["overlaynet", "unbound", "dnsmasq"];
@@ -106,7 +106,7 @@ internal sealed class OutsideNames(string directory, int names)
         for (var attempt = 0; attempt < Attempts; attempt++)
         {
             await socket.SendAsync(query);
-            using var enough = new CancellationTokenSource(Patience);
+            using var enough = new CancellationTokenSource(Timeout);
             try
             {
                 await socket.ReceiveAsync(buffer, SocketFlags.None, enough.Token);

@@ -43,10 +43,10 @@ internal sealed class Bed : IDisposable
                   bind 0.0.0.0:80
                   http-request return status 200 content-type text/plain string ok
                 """);
-            var patience = Stopwatch.StartNew();
+            var timeout = Stopwatch.StartNew();
             while (!File.Exists(Stats))
             {
-                if (patience.Elapsed > TimeSpan.FromSeconds(20))
+                if (timeout.Elapsed > TimeSpan.FromSeconds(20))
                     throw new InvalidOperationException("the answering haproxy does not start");
                 Thread.Sleep(20);
             }

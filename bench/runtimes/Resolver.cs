@@ -10,7 +10,7 @@ namespace OverlayNet.Bench.Runtimes;
 /// <summary>Asks Docker's resolver from inside a container, as the container's own programs do.</summary>
 internal sealed class Resolver : IDisposable
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(1), Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(1), Timeout = TimeSpan.FromSeconds(60);
     private static readonly IPEndPoint Server = new(IPAddress.Parse("127.0.0.11"), 53);
     private readonly NetworkNamespace _netns;
     private readonly Socket _socket;
@@ -26,7 +26,7 @@ internal sealed class Resolver : IDisposable
     public long Until(string name, int addresses)
     {
         var started = Stopwatch.GetTimestamp();
-        while (Stopwatch.GetElapsedTime(started) < Patience)
+        while (Stopwatch.GetElapsedTime(started) < Timeout)
         {
             if (Count(name) == addresses)
                 return Stopwatch.GetTimestamp();

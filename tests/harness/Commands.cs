@@ -27,7 +27,11 @@ public static class Commands
     public static CommandResult Run(string program, params IEnumerable<string> arguments) => Run(Timeout, program, arguments);
 
     /// <exception cref="TimeoutException">It did not end in time (it is killed).</exception>
-    public static CommandResult Run(TimeSpan timeout, string program, params IEnumerable<string> arguments)
+    public static CommandResult Run(TimeSpan timeout, string program, params IEnumerable<string> arguments) =>
+        RunWithInput("", timeout, program, arguments);
+
+    /// <exception cref="TimeoutException">It did not end in time (it is killed).</exception>
+    public static CommandResult RunWithInput(string input, TimeSpan timeout, string program, params IEnumerable<string> arguments)
     {
         var start = new ProcessStartInfo(program)
         {
@@ -41,9 +45,10 @@ public static class Commands
         start.Environment["OVERLAYNET_OUT"] = Tree.Out;
         var command = $"{program} {string.Join(' ', start.ArgumentList)}";
         using var process = Process.Start(start)!;
-        process.StandardInput.Close();
         var output = process.StandardOutput.ReadToEndAsync();
         var error = process.StandardError.ReadToEndAsync();
+        process.StandardInput.Write(input);
+        process.StandardInput.Close();
         // Not until the pipes close: a child that goes on in the background would hold them.
         if (!process.WaitForExit(timeout))
         {

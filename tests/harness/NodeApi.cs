@@ -6,6 +6,13 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.TestHarness;
 
+/// <param name="Revision">At which a write can be seen, or of the registry that answered a read; 0 when there is none.</param>
+public sealed record ApiAnswer(HttpStatusCode Status, JsonNode? Body, long Revision)
+{
+    /// <summary>"fresh", "stale", or empty.</summary>
+    public required string Read { get; init; }
+}
+
 /// <summary>The API of a node's daemon, without the start of a program for each request.</summary>
 public sealed class NodeApi : IDisposable
 {
@@ -28,15 +35,13 @@ public sealed class NodeApi : IDisposable
     /// <exception cref="HttpRequestException">The daemon does not run, or has refused.</exception>
     public (JsonNode Body, long Revision) Get(string path)
     {
-        var (status, body, revision) = WriteAsync(HttpMethod.Get, path).GetAwaiter().GetResult();
+        var (status, body, revision) = SendAsync(HttpMethod.Get, path).GetAwaiter().GetResult();
         return status == HttpStatusCode.OK
             ? (body!, revision)
             : throw new HttpRequestException($"GET {path} at {Node.Name}: {(int)status} {body?.ToJsonString()}");
     }
 
-    /// <returns>With the revision at which the write can be seen; 0 when there is none.</returns>
-    public async Task<(HttpStatusCode Status, JsonNode? Body, long Revision)> WriteAsync(HttpMethod method, string path,
-        JsonNode? body = null)
+    public async Task<ApiAnswer> SendAsync(HttpMethod method, string path, JsonNode? body = null)
     {
         using var request = new HttpRequestMessage(method, path);
         if (body is not null)
@@ -46,8 +51,14 @@ public sealed class NodeApi : IDisposable
         var revision = response.Headers.TryGetValues(OverlayNet.Contracts.Protocol.RevisionHeader, out var header)
             ? long.Parse(header.First(), CultureInfo.InvariantCulture)
             : 0;
-        return (response.StatusCode, text.Length == 0 ? null : JsonNode.Parse(text), revision);
+        return new ApiAnswer(response.StatusCode, text.Length == 0 ? null : JsonNode.Parse(text), revision)
+        {
+            Read = response.Headers.TryGetValues("X-OverlayNet-Read", out var read) ? read.First() : "",
+        };
     }
+
+    /// <summary>For answers that are not JSON.</summary>
+    public string GetText(string path) => _http.GetStringAsync(path).GetAwaiter().GetResult();
 
     /// <summary>The lines of a stream, as they come.</summary>
     public async IAsyncEnumerable<string> LinesAsync(
@@ -64,18 +75,7 @@ public sealed class NodeApi : IDisposable
         }
     }
 
-    public async Task<(HttpStatusCode Status, JsonNode? Body, string Read)> SendAsync(HttpMethod method, string path, JsonNode? body = null)
-    {
-        using var request = new HttpRequestMessage(method, path);
-        if (body is not null)
-            request.Content = JsonContent.Create(body);
-        using var response = await _http.SendAsync(request);
-        var text = await response.Content.ReadAsStringAsync();
-        return (response.StatusCode, text.Length == 0 ? null : JsonNode.Parse(text),
-            response.Headers.TryGetValues("X-OverlayNet-Read", out var read) ? read.First() : "");
-    }
-
-    public Task<(HttpStatusCode Status, JsonNode? Body, string Read)> CreateNetworkAsync(string name, string subnet) =>
+    public Task<ApiAnswer> CreateNetworkAsync(string name, string subnet) =>
         SendAsync(HttpMethod.Post, "/v1/networks", new JsonObject { ["name"] = name, ["subnet"] = subnet, ["allowOverlap"] = true });
 
     public void Dispose() => _http.Dispose();

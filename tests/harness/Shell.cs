@@ -3,26 +3,17 @@ using System.Text.Json.Nodes;
 
 namespace OverlayNet.TestHarness;
 
-/// <summary>The kernel's own tools as judges of what we did.</summary>
+/// <summary><see cref="Commands"/> for the command lines of the kernel's own tools, which are split at spaces.</summary>
 public static class Shell
 {
-    /// <summary>Runs a command line (split at spaces) and gives its output.</summary>
-    /// <exception cref="InvalidOperationException">It could not be started or ended with an error.</exception>
-    public static string Run(string commandLine)
-    {
-        var (code, output, error) = TryRun(commandLine);
-        return code == 0 ? output : throw new InvalidOperationException($"'{commandLine}' ended with {code}: {output} {error}");
-    }
+    /// <returns>The output.</returns>
+    /// <exception cref="InvalidOperationException">It ended with an error.</exception>
+    public static string Run(string commandLine) => TryRun(commandLine).Succeeded().Output;
 
-    /// <summary>Runs a command line that may fail.</summary>
-    public static (int Code, string Output, string Error) TryRun(string commandLine)
+    public static CommandResult TryRun(string commandLine)
     {
         var parts = commandLine.Split(' ', StringSplitOptions.RemoveEmptyEntries);
-        using var process = Start(parts);
-        var error = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        return (process.ExitCode, output, error.Result);
+        return Commands.Run(parts[0], parts[1..]);
     }
 
     /// <summary>Runs a command line whose output is a JSON array; no output is an empty one.</summary>
@@ -33,17 +24,6 @@ public static class Shell
     }
 
     /// <summary>Starts a command that goes on; the caller ends it.</summary>
-    public static Process Start(params string[] parts)
-    {
-        var start = new ProcessStartInfo(parts[0], parts[1..]) { RedirectStandardOutput = true, RedirectStandardError = true };
-        try
-        {
-            return Process.Start(start)!;
-        }
-        catch (System.ComponentModel.Win32Exception e)
-        {
-            throw new InvalidOperationException($"cannot run '{parts[0]}' ({e.Message}): install it with apt-get install iproute2 " +
-                $"nftables tcpdump iputils-ping iptables procps", e);
-        }
-    }
+    public static Process Start(params string[] parts) =>
+        Process.Start(new ProcessStartInfo(parts[0], parts[1..]) { RedirectStandardOutput = true, RedirectStandardError = true })!;
 }

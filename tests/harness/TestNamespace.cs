@@ -1,30 +1,15 @@
-using System.Diagnostics;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.TestHarness;
 
-/// <summary>A network namespace for a test, named so that what a killed run left is recognised and swept.</summary>
+/// <summary>A network namespace for a test, and the programs that run in it.</summary>
 public sealed class TestNamespace : IDisposable
 {
-    private const string Prefix = "onvip-";
-    private static int _counter;
+    // In an emulated guest, a batch of commands can take minutes.
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(10);
+    private readonly TestNamespaces _owner = new();
 
-    static TestNamespace()
-    {
-        foreach (var name in NamedNamespaces.List().Where(name => name.StartsWith(Prefix, StringComparison.Ordinal)))
-        {
-            // onvip-<pid>-<n>-<role>: another run's is left alone while that run lives.
-            if (!int.TryParse(name.Split('-')[1], out var pid) || !Directory.Exists($"/proc/{pid}"))
-                NamedNamespaces.Delete(name);
-        }
-    }
-
-    public TestNamespace(string role = "host")
-    {
-        Name = $"{Prefix}{Environment.ProcessId}-{Interlocked.Increment(ref _counter)}-{role}";
-        NamedNamespaces.Create(Name);
-        Run("ip", "link", "set", "lo", "up");
-    }
+    public TestNamespace(string role = "host") => Name = _owner.Create(role);
 
     public string Name { get; }
     public string Path => NamedNamespaces.PathOf(Name);
@@ -62,22 +47,9 @@ public sealed class TestNamespace : IDisposable
 
     public static (int Code, string Output) Execute(string program, string[] arguments, string? input = null)
     {
-        using var process = Process.Start(new ProcessStartInfo(program, arguments)
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            RedirectStandardInput = input is not null,
-        })!;
-        if (input is not null)
-        {
-            process.StandardInput.Write(input);
-            process.StandardInput.Close();
-        }
-        var error = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        return (process.ExitCode, output + error.Result);
+        var result = Commands.RunWithInput(input ?? "", Timeout, program, arguments);
+        return (result.Code, result.Output + result.Error);
     }
 
-    public void Dispose() => NamedNamespaces.Delete(Name);
+    public void Dispose() => _owner.Dispose();
 }

@@ -15,7 +15,7 @@ public sealed class TestNamespaces : IDisposable
 
     static TestNamespaces()
     {
-        if (Environment.UserName != "root")
+        if (!Environment.IsPrivilegedProcess)
             throw new InvalidOperationException("these tests make network namespaces: run them as root (sudo ./tools/test cluster)");
         foreach (var name in NamedNamespaces.List().Where(name => name.StartsWith(Prefix, StringComparison.Ordinal)))
         {

@@ -185,7 +185,7 @@ public static class Overlays
 
     public static void AssertPing(string netns, IPAddress target, string options = "-c1 -W2")
     {
-        var (code, output, error) = Shell.TryRun($"ip netns exec {netns} ping -n {options} {target}");
-        Assert.True(code == 0, $"ping {target} from {netns}: {output} {error}");
+        var ping = Shell.TryRun($"ip netns exec {netns} ping -n {options} {target}");
+        Assert.True(ping.Code == 0, ping.ToString());
     }
 }

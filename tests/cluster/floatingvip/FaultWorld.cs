@@ -21,7 +21,7 @@ public sealed partial class FaultWorld : IDisposable
     private const string StorePorts = "{ 7373, 7379, 7380 }";
 
     // A loaded machine may take so long to start a daemon; the VIP's own budget is measured by the failover benchmark.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60), Settle = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60), Settle = TimeSpan.FromSeconds(5);
     private readonly Cluster _cluster;
     private readonly UnderlayJudge _judge;
     private readonly int _managers;
@@ -49,7 +49,7 @@ public sealed partial class FaultWorld : IDisposable
             foreach (var node in _cluster.Nodes.Take(managers).Skip(1))
                 Manager.Cli("node", "promote", node.Name);
             if (managers > 1)
-                ManagersCluster.UntilVoters(Manager, managers, 2 * Patience);
+                ManagersCluster.UntilVoters(Manager, managers, 2 * Timeout);
             foreach (var node in _cluster.Nodes.Skip(1))
                 Commands.In(node.Netns, "sysctl", "-q", "-w", "net.ipv6.conf.eth0.keep_addr_on_down=1").Succeeded();
             string[] create = ["vip", "create", "--address", $"{Vip4}/24", "--address", $"{Vip6}/64", "--vrid", "51", "--interface", "eth0",
@@ -81,7 +81,7 @@ public sealed partial class FaultWorld : IDisposable
             owner = _judge.Owner();
             var since = _judge.Since(UnderlayJudge.Now - 0.4);
             return owner is not null && since.Count > 10 && since.All(seen => seen.Port == owner) && since[0].At < UnderlayJudge.Now - 0.3;
-        }, Patience, () => Describe());
+        }, Timeout, () => Describe());
         return owner!;
     }
 
@@ -102,7 +102,7 @@ public sealed partial class FaultWorld : IDisposable
                 Thread.Sleep(plan.SecondAfterMs);
             Harm(plan.Process, victim, leader, undo);
             if (plan.ForcesFailover)
-                Wait.Until($"the other node takes over during {plan}", () => _judge.Owner() == other, Patience, Describe);
+                Wait.Until($"the other node takes over during {plan}", () => _judge.Owner() == other, Timeout, Describe);
         });
     }
 
@@ -256,7 +256,7 @@ public sealed partial class FaultWorld : IDisposable
     public ClusterNode AwaitLeader()
     {
         var name = _managers == 1 ? Manager.Name : null;
-        Wait.Until("the managers have a leader", () => (name ??= LeaderName()) is not null, Patience, Describe);
+        Wait.Until("the managers have a leader", () => (name ??= LeaderName()) is not null, Timeout, Describe);
         return _cluster.Nodes.Single(node => node.Name == name);
     }
 

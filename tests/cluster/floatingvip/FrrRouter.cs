@@ -50,7 +50,7 @@ internal sealed class FrrRouter : IDisposable
             exec /usr/lib/frr/vrrpd -f /run/frr/frr.conf --log stdout --log-level informational -P 0
             """;
         _process = Process.Start(
-            new ProcessStartInfo("nsenter", [$"--net={host.Namespace.Path}", "--", .. OtherRoot.Enter(root, _files, ["sh", "-c", start])])
+            new ProcessStartInfo("nsenter", [$"--net={host.Namespace.Path}", "--", .. OtherRoot.Chroot(root, _files, ["sh", "-c", start])])
             {
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,

@@ -12,7 +12,7 @@ namespace OverlayNet.ClusterTests.FloatingVip;
 /// </summary>
 public sealed partial class ImportedRoutersTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
     public static TheoryData<string> Samples() => [.. KeepalivedSamples.With("vrrp_instance")];
 
@@ -48,7 +48,7 @@ public sealed partial class ImportedRoutersTests(ITestOutputHelper output)
         {
             var applied = UnderlayJudge.Now;
             Wait.Until("a router that did not understand keepalived would have taken over",
-                () => Heard(ours: false).Count(advertisement => advertisement.At > applied) >= 5 * routers, Patience, Logs);
+                () => Heard(ours: false).Count(advertisement => advertisement.At > applied) >= 5 * routers, Timeout, Logs);
             Assert.Empty(Heard(ours: true));
             Assert.Empty(AddressesOf(node.Netns).Intersect(addresses));
             keepalived.Dispose();
@@ -71,7 +71,7 @@ public sealed partial class ImportedRoutersTests(ITestOutputHelper output)
             .Where(advertisement => advertisement.Ours == ours && advertisement.Priority != "0")];
 
         void AwaitAll(bool ours) => Wait.Until($"{(ours ? node.Name : "keepalived")} advertises {routers} routers",
-            () => Heard(ours).DistinctBy(advertisement => advertisement.Vrid).Count() == routers, Patience, Logs);
+            () => Heard(ours).DistinctBy(advertisement => advertisement.Vrid).Count() == routers, Timeout, Logs);
 
         string Logs() => string.Join('\n', [.. keepalived.Log, node.Log, .. wire.Output.Split('\n').TakeLast(6)]);
     }

@@ -14,7 +14,7 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
     private const string Check = "${DIR}/check", Level = "track_file level {\nfile ${DIR}/level\n}";
 
     // An event that should not move the address is watched for longer than a takeover would need.
-    private static readonly TimeSpan Watch = TimeSpan.FromSeconds(6), Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Watch = TimeSpan.FromSeconds(6), Timeout = TimeSpan.FromSeconds(60);
 
     internal static readonly (string Name, Action<ScenarioHost, ScenarioHost> Happen)[] Events =
     [
@@ -158,7 +158,7 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
                     // The owner has the address before its script has run, and the next event's script could overtake that one.
                     && new[] { theirA, theirB }.Where(host => host.HasAddress).All(host =>
                         host.Calls.LastOrDefault(call => call.StartsWith("all|INSTANCE|VI_1|"))?.Contains("|MASTER|") == true),
-                Patience, () => $"keepalived: {State(theirA, theirB)}\n\nOverlayNet: {State(ourA, ourB)}\n\n{theirA.Log}\n\n{ourA.Log}");
+                Timeout, () => $"keepalived: {State(theirA, theirB)}\n\nOverlayNet: {State(ourA, ourB)}\n\n{theirA.Log}\n\n{ourA.Log}");
         }
         Assert.Contains(ourA.Calls, call => call.StartsWith("all|INSTANCE|VI_1|STOP|", StringComparison.Ordinal));
         output.WriteLine(State(ourA, ourB));

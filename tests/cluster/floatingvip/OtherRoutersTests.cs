@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.ClusterTests.Vrrp;
+using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Vrrp;
 using Xunit.Abstractions;

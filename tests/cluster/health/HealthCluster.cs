@@ -87,10 +87,10 @@ internal sealed class CheckedService(HealthCluster health, string name) : IDispo
         container.Remove();
     }
 
-    public void AwaitState(string endpoint, string state, TimeSpan? patience = null)
+    public void AwaitState(string endpoint, string state, TimeSpan? timeout = null)
     {
         foreach (var api in health.Apis)
-            Wait.Until($"{endpoint} is {state} on {api.Node.Name}", () => api.State(Name, endpoint) == state, patience,
+            Wait.Until($"{endpoint} is {state} on {api.Node.Name}", () => api.State(Name, endpoint) == state, timeout,
                 () => api.Backends(Name).ToJsonString());
     }
 
@@ -101,14 +101,14 @@ internal sealed class CheckedService(HealthCluster health, string name) : IDispo
 
     /// <summary>Waits until no node leads to an endpoint any more.</summary>
     /// <returns>When the last node had let it go, counted from <paramref name="since"/>.</returns>
-    public TimeSpan AwaitOut(Container backend, long since, TimeSpan patience)
+    public TimeSpan AwaitOut(Container backend, long since, TimeSpan timeout)
     {
         // All nodes at once: one that is asked late must not look late.
         var times = new TimeSpan?[health.Apis.Count];
         Parallel.For(0, times.Length, new ParallelOptions { MaxDegreeOfParallelism = times.Length }, i => Wait.Until(
             $"{backend.Name} is out on {health.Apis[i].Node.Name}",
             () => health.Apis[i].IsOut(Name, backend.Name, backend.Address!) && (times[i] = Stopwatch.GetElapsedTime(since)) is not null,
-            patience,
+            timeout,
             () => health.Apis[i].Backends(Name).ToJsonString()));
         return times.Max()!.Value;
     }

@@ -49,7 +49,7 @@ public sealed class RegistrationTests(ITestOutputHelper output)
                         ["service"] = "web",
                         ["netns"] = $"/run/netns/none{Cluster.Number(i)}",
                     };
-                    var (status, answer, revision) = await api.WriteAsync(HttpMethod.Post, "/v1/endpoints", body);
+                    var (status, answer, revision) = await api.SendAsync(HttpMethod.Post, "/v1/endpoints", body);
                     written.Add((revision, Stopwatch.GetTimestamp()));
                     Assert.True(status == System.Net.HttpStatusCode.Created, $"{status} {answer}");
                 });

@@ -26,7 +26,7 @@ public sealed class BlackholeTests(Xunit.Abstractions.ITestOutputHelper output)
         var ids = nodes.Skip(3).Select(n => (string)n.Status()["nodeId"]!).ToList();
         var apis = nodes.Take(2).Select(n => new NodeApi(n)).ToList();
         await EachAsync(
-            i => apis[i % 2].WriteAsync(HttpMethod.Post, "/v1/endpoints",
+            i => apis[i % 2].SendAsync(HttpMethod.Post, "/v1/endpoints",
                 new JsonObject { ["id"] = Id(i), ["name"] = Id(i), ["nodeId"] = ids[i % ids.Count], ["network"] = "many" }));
 
         using var stop = new CancellationTokenSource();
@@ -42,7 +42,7 @@ public sealed class BlackholeTests(Xunit.Abstractions.ITestOutputHelper output)
         var refused = await EachAsync(async i =>
         {
             var sent = Stopwatch.GetTimestamp();
-            var answer = await apis[i % 2].WriteAsync(HttpMethod.Patch, $"/v1/endpoints/{Id(i)}",
+            var answer = await apis[i % 2].SendAsync(HttpMethod.Patch, $"/v1/endpoints/{Id(i)}",
                 new JsonObject { ["weight"] = 2 + (i % 90) });
             acknowledged.Add((answer.Revision, sent));
             return answer;
@@ -79,7 +79,7 @@ public sealed class BlackholeTests(Xunit.Abstractions.ITestOutputHelper output)
     private static string Id(int i) => string.Create(CultureInfo.InvariantCulture, $"again{i:d6}");
 
     /// <returns>How many were refused.</returns>
-    private static async Task<int> EachAsync(Func<int, Task<(HttpStatusCode Status, JsonNode? Body, long Revision)>> write)
+    private static async Task<int> EachAsync(Func<int, Task<ApiAnswer>> write)
     {
         var refused = 0;
         await Parallel.ForAsync(0, Endpoints, new ParallelOptions { MaxDegreeOfParallelism = AtOnce }, async (i, _) =>

@@ -70,7 +70,7 @@ public sealed class CareTests
         Assert.Equal(answers.Length, answers.Select(a => (string)a.Body!["vip4"]!).Distinct().Count());
 
         string Either(NodeApi api, string name) => name + (api == one ? "a" : "b");
-        async Task OnceAsync(string what, Func<NodeApi, Task<(HttpStatusCode Status, JsonNode? Body, string Read)>> create)
+        async Task OnceAsync(string what, Func<NodeApi, Task<ApiAnswer>> create)
         {
             var both = await Task.WhenAll(create(one), create(two));
             var said = $"{what}: {string.Join(" and ", both.Select(b => $"{(int)b.Status} {b.Body?["code"]}"))}";

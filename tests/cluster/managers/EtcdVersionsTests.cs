@@ -1,5 +1,4 @@
 using OverlayNet.TestHarness;
-using OverlayNet.TestHarness.Failover;
 using OverlayNet.TestHarness.Managers;
 using Xunit.Abstractions;
 

@@ -49,7 +49,7 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
         await Parallel.ForAsync(0, endpoints, new ParallelOptions { MaxDegreeOfParallelism = 64 }, async (i, _) =>
         {
             var id = string.Create(CultureInfo.InvariantCulture, $"scale{i:d7}");
-            var (status, body, _) = await api.WriteAsync(HttpMethod.Post, "/v1/endpoints",
+            var (status, body, _) = await api.SendAsync(HttpMethod.Post, "/v1/endpoints",
                 new JsonObject { ["id"] = id, ["name"] = id, ["nodeId"] = ids[i % ids.Count], ["network"] = "app" });
             Assert.True(status == HttpStatusCode.Created, $"{status} {body}");
         });
@@ -82,7 +82,7 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
             for (var i = 0; i < Changes && await pace.WaitForNextTickAsync(); i++)
             {
                 var at = Stopwatch.GetTimestamp();
-                var (_, _, changed) = await api.WriteAsync(HttpMethod.Patch, $"/v1/endpoints/scale{i % endpoints:d7}",
+                var (_, _, changed) = await api.SendAsync(HttpMethod.Patch, $"/v1/endpoints/scale{i % endpoints:d7}",
                     new JsonObject { ["weight"] = 2 + (i % 50) });
                 sent[changed] = at;
             }
@@ -102,7 +102,7 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
         var restart = Stopwatch.StartNew();
         node.Start();
         var up = restart.Elapsed;
-        var (_, _, marker) = await api.WriteAsync(HttpMethod.Patch, "/v1/endpoints/scale0000001", new JsonObject { ["weight"] = 77 });
+        var (_, _, marker) = await api.SendAsync(HttpMethod.Patch, "/v1/endpoints/scale0000001", new JsonObject { ["weight"] = 77 });
         Wait.Until("every agent is in step again", () => joined.All(a => a.Last >= marker), TimeSpan.FromMinutes(3),
             () => $"{joined.Count(a => a.Last >= marker)} of {joined.Count}");
         output.WriteLine($"manager killed and started: its API answers after {up.TotalSeconds:0.0} s, every agent is in " +

@@ -60,7 +60,7 @@ public sealed class StarvedTests(Xunit.Abstractions.ITestOutputHelper output)
             await Parallel.ForAsync(0, Endpoints, new ParallelOptions { MaxDegreeOfParallelism = 8 }, async (i, _) =>
             {
                 var id = string.Create(CultureInfo.InvariantCulture, $"kept{i:d6}");
-                await writer.WriteAsync(HttpMethod.Post, "/v1/endpoints",
+                await writer.SendAsync(HttpMethod.Post, "/v1/endpoints",
                     new JsonObject { ["id"] = id, ["name"] = id, ["nodeId"] = ids[i % ids.Count], ["network"] = "many" });
             });
         }

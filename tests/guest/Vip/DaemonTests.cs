@@ -121,7 +121,7 @@ public sealed class DaemonTests(ITestOutputHelper output)
             new([.. Enumerable.Range(0, random.Next(4)).Select(
                 port => JsonValue.Create($"{80 + port}/{(random.Next(3) == 0 ? "udp" : "tcp")}"))]);
 
-        void WaitUntilEqual(TimeSpan patience)
+        void WaitUntilEqual(TimeSpan timeout)
         {
             List<string> wanted = [], there = [];
             Wait.Until("ipvsadm reads back the registry", () =>
@@ -129,7 +129,7 @@ public sealed class DaemonTests(ITestOutputHelper output)
                 wanted = IpvsadmWords.Expected(api.Services());
                 there = IpvsadmWords.Saved(In("ipvsadm", "-Sn"));
                 return wanted.SequenceEqual(there);
-            }, patience, () =>
+            }, timeout, () =>
                 $"registry only:\n{string.Join('\n', wanted.Except(there))}\nkernel only:\n{string.Join('\n', there.Except(wanted))}");
             Assert.Contains(wanted, line => line.StartsWith("-a ", StringComparison.Ordinal));
         }

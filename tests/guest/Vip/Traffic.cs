@@ -9,7 +9,7 @@ namespace OverlayNet.GuestTests.Vip;
 /// process.</summary>
 internal static class Traffic
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
     /// <summary>Answers each TCP connection with the server's name and the client's address, then each line with the same.</summary>
     internal static IDisposable TcpServer(LabTask task, IPAddress bind, int port)
@@ -103,10 +103,10 @@ internal static class Traffic
         var socket = Inside(client, () => new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp));
         try
         {
-            socket.ReceiveTimeout = socket.SendTimeout = (int)Patience.TotalMilliseconds;
+            socket.ReceiveTimeout = socket.SendTimeout = (int)Timeout.TotalMilliseconds;
             if (source is not null)
                 socket.Bind(new IPEndPoint(source, 0));
-            if (!socket.ConnectAsync(address, port).Wait(Patience))
+            if (!socket.ConnectAsync(address, port).Wait(Timeout))
                 throw new TimeoutException($"connect to {address} port {port}");
             return (socket, ReadLine(socket));
         }

@@ -31,7 +31,7 @@ public sealed class Keepalived : IDisposable
             "--checkers_pid", $"{files}/checkers.pid"];
         // The kernel sends process events only to the first network namespace, so keepalived has to start there.
         command = instances.Contains("vrrp_track_process", StringComparison.Ordinal) ? [.. command, "--namespace", Path.GetFileName(netns)]
-            : ["nsenter", $"--net={netns}", "--", .. root is null ? command : OtherRoot.Enter(root, _files, command)];
+            : ["nsenter", $"--net={netns}", "--", .. root is null ? command : OtherRoot.Chroot(root, _files, command)];
         _process = Process.Start(
             new ProcessStartInfo(command[0], command[1..])
             {

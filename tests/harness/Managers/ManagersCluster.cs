@@ -54,12 +54,12 @@ public sealed class ManagersCluster : IDisposable
     /// <summary>What a manager says of the managers.</summary>
     public static JsonNode Managers(ClusterNode node) => node.Get("/v1/managers");
 
-    /// <param name="patience">Null: a minute.</param>
-    public static void UntilVoters(ClusterNode node, int voters, TimeSpan? patience = null) => Wait.Until(
+    /// <param name="timeout">Null: a minute.</param>
+    public static void UntilVoters(ClusterNode node, int voters, TimeSpan? timeout = null) => Wait.Until(
         $"{node.Name} sees {Cluster.Number(voters)} voters that answer",
         () => node.TryGet("/v1/managers") is { } report
             && (int)report["voters"]! == voters && (int)report["reachable"]! == voters && (bool)report["writable"]!,
-        patience ?? TimeSpan.FromSeconds(60), () => node.TryCli("node", "ls").ToString());
+        timeout ?? TimeSpan.FromSeconds(60), () => node.TryCli("node", "ls").ToString());
 
     public int Leader() => Nodes.ToList().FindIndex(
         n => n.Name == (string?)Managers(Nodes[0])["managers"]!.AsArray().FirstOrDefault(m => (bool)m!["leader"]!)?["name"]);

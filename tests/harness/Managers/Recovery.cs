@@ -24,6 +24,9 @@ public static class Recovery
     public static string NamedBackup(ClusterNode node, string occasion) =>
         Assert.Single(Status(node).Split([' ', ';']), word => word.StartsWith($"{node.State}/backups/before-{occasion}-"));
 
+    /// <summary>The changes that a restore lists.</summary>
+    public static List<string> Changes(CommandResult restore) => [.. restore.Lines.Where(line => line.StartsWith('-'))];
+
     public static void RollBack(params ClusterNode[] nodes)
     {
         Array.ForEach(nodes, node => node.PowerOff());
@@ -114,9 +117,12 @@ public static class Recovery
         Assert.True(result is { Ok: > 0, Failed: 0, HeldError: null }, $"{result}\n{string.Join('\n', result.Errors)}");
     }
 
-    public static double Metric(ClusterNode node, string name) => double.Parse(
-        Commands.Run("curl", "-s", "--unix-socket", node.Socket, "http://localhost/metrics").Lines
-            .Single(line => line.StartsWith(name + " ", StringComparison.Ordinal)).Split(' ')[1], CultureInfo.InvariantCulture);
+    public static double Metric(ClusterNode node, string name)
+    {
+        using var api = new NodeApi(node);
+        var line = api.GetText("/metrics").Split('\n').Single(line => line.StartsWith(name + " ", StringComparison.Ordinal));
+        return double.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture);
+    }
 
     public static long Generation(ClusterNode node) => (long?)JsonNode.Parse(Registry(node))!["incarnation"] ?? 0;
 

@@ -6,7 +6,7 @@ namespace OverlayNet.TestHarness.Managers;
 /// <summary>What every registry store has to do; a store's own test class inherits it.</summary>
 public abstract class StoreConformance
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     /// <summary>An empty store.</summary>
     protected abstract Task<IRegistryStore> OpenAsync();
@@ -26,7 +26,7 @@ public abstract class StoreConformance
 
     private static async Task<List<WatchBatch>> Take(IRegistryStore store, string prefix, long from, int count)
     {
-        using var cancel = new CancellationTokenSource(Patience);
+        using var cancel = new CancellationTokenSource(Timeout);
         var batches = new List<WatchBatch>();
         await foreach (var batch in store.WatchAsync(prefix, from, cancel.Token))
         {
@@ -169,7 +169,7 @@ public abstract class StoreConformance
         await using var store = await OpenAsync();
         const int writes = 600;
         var start = await Commit(store, Puts(Put("n", "0")));
-        using var cancel = new CancellationTokenSource(Patience);
+        using var cancel = new CancellationTokenSource(Timeout);
         var seen = new List<int>();
         var watcher = Task.Run(async () =>
         {
@@ -242,7 +242,7 @@ public abstract class StoreConformance
         await using var store = await OpenAsync();
         var start = await Commit(store, Puts(Put("start", "")));
         const int writers = 32, each = 20;
-        using var cancel = new CancellationTokenSource(Patience);
+        using var cancel = new CancellationTokenSource(Timeout);
         var seen = new List<(long Revision, string Key)>();
         var watching = Task.Run(async () =>
         {

@@ -15,7 +15,7 @@ public sealed class DockerHost : IDisposable
     public const string HookedRuntime = "hooked";
 
     private const string Package = "docker.io";
-    private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
     private readonly Process _holder;
     private readonly string[] _options;
     private readonly string? _root;
@@ -43,7 +43,7 @@ public sealed class DockerHost : IDisposable
         // The holder's other mounts go nowhere: what this host's root is shared with must not see the plugins of one node.
         _holder = Start("unshare", "--mount", "--propagation", "unchanged", "sh", "-c",
             $"mount --make-private / 2>/dev/null; mount --make-private /run 2>/dev/null; mount --bind {Directory}/plugins " +
-                $"/run/docker/plugins && {(root is null ? "" : OtherRoot.Enter(root) + " && ")}" +
+                $"/run/docker/plugins && {(root is null ? "" : OtherRoot.PivotRoot(root) + " && ")}" +
                 $"mount --make-private \"$(findmnt -no TARGET -T /etc/resolv.conf | tail -n 1)\" && " +
                 $"mount --bind {ResolvConf} /etc/resolv.conf && echo held && exec sleep infinity");
         if (_holder.StandardOutput.ReadLine() != "held")
@@ -76,7 +76,7 @@ public sealed class DockerHost : IDisposable
             "--add-runtime", $"{HookedRuntime}={Directory}/{HookedRuntime}", .. _options, $">>{LogFile}", "2>&1",
         ]);
         _dockerd = Start("nsenter", $"--mount=/proc/{Pid(_holder)}/ns/mnt", $"--net=/run/netns/{Node.Netns}", "sh", "-c", script);
-        Wait.Until($"dockerd of {Node.Name} answers", () => _dockerd.HasExited || TryRun("version").Code == 0, StartPatience,
+        Wait.Until($"dockerd of {Node.Name} answers", () => _dockerd.HasExited || TryRun("version").Code == 0, StartTimeout,
             () => LogTail());
         if (_dockerd.HasExited)
             throw new InvalidOperationException($"dockerd of {Node.Name} ended at once: {LogTail()}");
@@ -164,7 +164,7 @@ public sealed class DockerHost : IDisposable
         if (_dockerd is not { HasExited: false } dockerd)
             return;
         Commands.Run("kill", $"-{signal}", Pid(dockerd));
-        if (!dockerd.WaitForExit(StartPatience))
+        if (!dockerd.WaitForExit(StartTimeout))
             throw new TimeoutException($"dockerd of {Node.Name} does not end: {LogTail()}");
     }
 

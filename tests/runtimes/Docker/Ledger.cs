@@ -6,13 +6,13 @@ namespace OverlayNet.RuntimeTests.Docker;
 /// <summary>Whether registry, kernel and DNS have exactly what the Dockers have: nothing leaked, doubled or stale.</summary>
 public static class Ledger
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
     /// <summary>Waits until everything agrees.</summary>
     public static void Balances(DockerCluster cluster, string network)
     {
         var difference = "";
-        Wait.Until($"network {network} has what the Dockers have", () => (difference = Difference(cluster, network)).Length == 0, Patience,
+        Wait.Until($"network {network} has what the Dockers have", () => (difference = Difference(cluster, network)).Length == 0, Timeout,
             () => difference);
     }
 

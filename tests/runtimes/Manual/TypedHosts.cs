@@ -6,7 +6,7 @@ namespace OverlayNet.RuntimeTests.Manual;
 /// <summary>Three hosts of a bare Debian on one network, and somebody who types on them what the manual says.</summary>
 internal sealed class TypedHosts : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(4);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(4);
 
     /// <summary>Types the lines of a file, each of which begins with what is to come of it. What goes on in the background is
     /// noted.</summary>
@@ -109,7 +109,7 @@ internal sealed class TypedHosts : IDisposable
     public void CleanUp()
     {
         foreach (var machine in _machines)
-            machine.Run(Patience, "bash", "-c", $"cd /root\n{Clear}").Succeeded();
+            machine.Run(Timeout, "bash", "-c", $"cd /root\n{Clear}").Succeeded();
     }
 
     public void Dispose()
@@ -134,7 +134,7 @@ internal sealed class TypedHosts : IDisposable
         {
             var machine = _machines[on[index] - 1];
             Write(machine.Root + "/root", [line]);
-            var result = machine.Run(Patience, "setsid", "--wait", "bash", "-c", Typist);
+            var result = machine.Run(Timeout, "setsid", "--wait", "bash", "-c", Typist);
             said[index] = File.ReadAllText(machine.Root + "/root/said");
             if (result.Code != 0)
                 throw new InvalidOperationException($"{page}, as written:\n{said[index]}{result.Error}");

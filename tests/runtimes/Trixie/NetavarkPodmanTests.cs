@@ -44,7 +44,8 @@ public sealed class NetavarkHost : IDisposable
             """);
         // The daemon has to see the namespaces that podman pins below /run/netns.
         _holder = BackgroundProcess.InHost("unshare", "--mount", "--propagation", "unchanged", "sh", "-c",
-            $"mount --make-private / 2>/dev/null; {OtherRoot.Enter(OtherRoot.Trixie, "/usr/share/dotnet", Tree.Out)} && echo held && " +
+            "mount --make-private / 2>/dev/null; " +
+                $"{OtherRoot.PivotRoot(OtherRoot.Trixie, "/usr/share/dotnet", Tree.Out)} && echo held && " +
                 $"exec sleep infinity").Says("held");
     }
 

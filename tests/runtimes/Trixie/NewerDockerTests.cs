@@ -1,4 +1,5 @@
 using OverlayNet.RuntimeTests.Docker;
+using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Trixie;

@@ -11,7 +11,7 @@ namespace OverlayNet.UnitTests.Dns;
 internal sealed class DnsTestServer : IDisposable
 {
     /// <summary>How long an answer that must come may take on a busy machine, in milliseconds.</summary>
-    public const int Patience = 60_000;
+    public const int Timeout = 60_000;
 
     /// <param name="hasPublicUpstreams">Its upstreams, which are on loopback addresses, stand for servers on the Internet.</param>
     public DnsTestServer(DnsConfig config, string? networkId = "n1", DnsServerOptions? options = null, TimeProvider? time = null,
@@ -41,7 +41,7 @@ internal sealed class DnsTestServer : IDisposable
 
     public Reply Exchange(byte[] query) => Reply.Parse(TryExchange(query) ?? throw new TimeoutException("no answer"));
 
-    public byte[]? TryExchange(byte[] query, int timeout = Patience, IPAddress? source = null)
+    public byte[]? TryExchange(byte[] query, int timeout = Timeout, IPAddress? source = null)
     {
         using var socket = new Socket(Address.AddressFamily, SocketType.Dgram, ProtocolType.Udp) { ReceiveTimeout = timeout };
         if (source is not null)
@@ -64,7 +64,7 @@ internal sealed class DnsTestServer : IDisposable
     {
         using var client = new TcpClient(Address.AddressFamily);
         client.Connect(Address, Port);
-        client.ReceiveTimeout = Patience;
+        client.ReceiveTimeout = Timeout;
         var stream = client.GetStream();
         var all = new MemoryStream();
         var length = new byte[2];

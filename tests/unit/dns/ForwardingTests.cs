@@ -90,7 +90,7 @@ public sealed class ForwardingTests : IDisposable
         using var client = Connect();
         for (var i = 0; i < 50; i++)
             client.Send(TestQuery.Build("a.example", RrType.A, new QueryOptions { Id = (ushort)i }));
-        Assert.True(SpinWait.SpinUntil(() => _server.Server.GetMetrics().ForwardInFlight == 50, DnsTestServer.Patience));
+        Assert.True(SpinWait.SpinUntil(() => _server.Server.GetMetrics().ForwardInFlight == 50, DnsTestServer.Timeout));
         gate.Set();
         var buffer = new byte[512];
         var ids = Enumerable.Range(0, 50).Select(_ => Reply.Parse(buffer[..client.Receive(buffer)]).Id).ToHashSet();
@@ -111,7 +111,7 @@ public sealed class ForwardingTests : IDisposable
         using var server = Server(Config(_upstream), Options with { ForwardsPerClient = 3 });
         using var client = new Socket(AddressFamily.InterNetwork, SocketType.Dgram,
             ProtocolType.Udp)
-        { ReceiveTimeout = DnsTestServer.Patience };
+        { ReceiveTimeout = DnsTestServer.Timeout };
         client.Connect(IPAddress.Loopback, server.Port);
         for (var i = 0; i < 13; i++)
             client.Send(TestQuery.Build($"n{i}.example", RrType.A));
@@ -135,7 +135,7 @@ public sealed class ForwardingTests : IDisposable
         using var client = new UdpClient("127.0.0.1", server.Port);
         for (var i = 0; i < 6; i++)
             client.Send(TestQuery.Build("slow.example", RrType.A, new QueryOptions { Id = (ushort)i }));
-        Assert.True(SpinWait.SpinUntil(() => server.Server.GetMetrics().ForwardInFlight == 6, DnsTestServer.Patience));
+        Assert.True(SpinWait.SpinUntil(() => server.Server.GetMetrics().ForwardInFlight == 6, DnsTestServer.Timeout));
         Assert.Equal(["192.0.2.80"], server.Ask("a.example", RrType.A).Data);
         Assert.Equal(0, server.Server.GetMetrics().ForwardRefused);
     }
@@ -161,7 +161,7 @@ public sealed class ForwardingTests : IDisposable
         using var second = new FakeUpstream { Script = query => [FakeUpstream.Answer(query, "192.0.2.2")] };
         _upstream.Script = _ => [];
         var asking = Task.Run(() => _server.Ask("a.example", RrType.A).Data.ToList());
-        Assert.True(SpinWait.SpinUntil(() => _upstream.Queries == 1, DnsTestServer.Patience));
+        Assert.True(SpinWait.SpinUntil(() => _upstream.Queries == 1, DnsTestServer.Timeout));
         _server.Server.Apply(Config(second));
         Assert.Equal(["192.0.2.2"], await asking);
         Assert.Equal(["192.0.2.2"], _server.Ask("a.example", RrType.A).Data);
@@ -302,7 +302,7 @@ public sealed class ForwardingTests : IDisposable
     {
         _upstream.Script = _ => [];
         var asking = Task.Run(() => _server.Ask(name, RrType.A).Data.ToList());
-        Assert.True(SpinWait.SpinUntil(() => _upstream.Queries == 1, DnsTestServer.Patience));
+        Assert.True(SpinWait.SpinUntil(() => _upstream.Queries == 1, DnsTestServer.Timeout));
         _server.Server.Apply(_server.Server.Config with
         {
             Networks = [SampleConfig.Front with { Services = [SampleConfig.Db with { Name = "late", AllAddresses = true }] }],
@@ -341,7 +341,7 @@ public sealed class ForwardingTests : IDisposable
             Forward = new DnsForwardConfig { Upstreams = [new IPEndPoint(IPAddress.Loopback, _server.Port)] }
         };
         _server.Server.Apply(config);
-        Assert.True(SpinWait.SpinUntil(() => _server.Server.GetMetrics().Upstreams.Single().State == "loop", DnsTestServer.Patience));
+        Assert.True(SpinWait.SpinUntil(() => _server.Server.GetMetrics().Upstreams.Single().State == "loop", DnsTestServer.Timeout));
         Assert.Equal((int)Rcode.ServFail, _server.Ask("a.example", RrType.A).Rcode);
     }
 
@@ -366,7 +366,7 @@ public sealed class ForwardingTests : IDisposable
 
     private Socket Connect()
     {
-        var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp) { ReceiveTimeout = DnsTestServer.Patience };
+        var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp) { ReceiveTimeout = DnsTestServer.Timeout };
         socket.Connect(IPAddress.Loopback, _server.Port);
         return socket;
     }

@@ -24,12 +24,12 @@ public sealed class ListenerTests
 
         using var client = new Socket(AddressFamily.InterNetwork, SocketType.Dgram,
             ProtocolType.Udp)
-        { ReceiveTimeout = DnsTestServer.Patience };
+        { ReceiveTimeout = DnsTestServer.Timeout };
         client.Connect(IPAddress.Loopback, port);
         client.Send(TestQuery.Build("web", RrType.A));
         using var stream = new TcpClient();
         stream.Connect(IPAddress.Loopback, port); // the listening socket was not shut down
-        stream.GetStream().ReadTimeout = DnsTestServer.Patience;
+        stream.GetStream().ReadTimeout = DnsTestServer.Timeout;
         var query = TestQuery.Build("web", RrType.A);
         stream.GetStream().Write([0, (byte)query.Length, .. query]);
 
@@ -89,7 +89,7 @@ public sealed class ListenerTests
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram,
             ProtocolType.Udp)
-        { ReceiveTimeout = DnsTestServer.Patience };
+        { ReceiveTimeout = DnsTestServer.Timeout };
         socket.Connect(IPAddress.Loopback, port);
         socket.Send(TestQuery.Build("web", RrType.A));
         var buffer = new byte[512];

@@ -25,7 +25,7 @@ public sealed class OtherLibrariesTests : IDisposable
         {
             UseCache = false,
             UseTcpOnly = overTcp,
-            Timeout = TimeSpan.FromMilliseconds(DnsTestServer.Patience),
+            Timeout = TimeSpan.FromMilliseconds(DnsTestServer.Timeout),
         });
         Assert.Equal(IPAddress.Parse("10.1.0.2"),
             Assert.Single((await client.QueryAsync("web.front.overlay.internal", QueryType.A)).Answers.ARecords()).Address);

@@ -204,7 +204,7 @@ public sealed class ProtocolTests : IDisposable
             time: new ManualTime());
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram,
             ProtocolType.Udp)
-        { ReceiveTimeout = DnsTestServer.Patience, ReceiveBufferSize = 1 << 20 };
+        { ReceiveTimeout = DnsTestServer.Timeout, ReceiveBufferSize = 1 << 20 };
         socket.Connect(IPAddress.Loopback, server.Port);
         for (var i = 0; i < 400; i++)
             socket.Send(TestQuery.Build("web", RrType.A));
@@ -235,7 +235,7 @@ public sealed class ProtocolTests : IDisposable
             options: new DnsServerOptions { TcpIdle = TimeSpan.FromMilliseconds(200) });
         using var client = new TcpClient();
         client.Connect(IPAddress.Loopback, server.Port);
-        client.ReceiveTimeout = DnsTestServer.Patience;
+        client.ReceiveTimeout = DnsTestServer.Timeout;
         client.GetStream().Write([0, 40, 1]); // a query that never ends
         Assert.Equal(0, client.GetStream().Read(new byte[1]));
     }
@@ -245,7 +245,7 @@ public sealed class ProtocolTests : IDisposable
     {
         using var server = new DnsTestServer(SampleConfig.Config, options: new DnsServerOptions { TcpConnectionsPerClient = 2 });
         var clients = Enumerable.Range(0, 3).Select(
-            _ => new TcpClient("127.0.0.1", server.Port) { ReceiveTimeout = DnsTestServer.Patience }).ToList();
+            _ => new TcpClient("127.0.0.1", server.Port) { ReceiveTimeout = DnsTestServer.Timeout }).ToList();
         var query = TestQuery.Build("web", RrType.A);
         var answered = 0;
         foreach (var client in clients)
@@ -264,7 +264,7 @@ public sealed class ProtocolTests : IDisposable
         Assert.Equal(2, answered);
         foreach (var client in clients)
             client.Dispose();
-        Assert.True(SpinWait.SpinUntil(() => server.Server.GetMetrics().TcpConnections == 0, DnsTestServer.Patience));
+        Assert.True(SpinWait.SpinUntil(() => server.Server.GetMetrics().TcpConnections == 0, DnsTestServer.Timeout));
         Assert.Equal(["10.1.0.2"], server.ExchangeTcp(query)[0].Data);
     }
 

@@ -60,7 +60,7 @@ public sealed class ProxyAnswerTests : IDisposable
     public void A_client_that_keeps_its_socket_gets_the_list_from_its_second_lookup_on()
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-        socket.ReceiveTimeout = DnsTestServer.Patience;
+        socket.ReceiveTimeout = DnsTestServer.Timeout;
         socket.Connect(IPAddress.Loopback, _server.Port);
 
         Assert.Equal([1, 1], [Count(RrType.A), Count(RrType.AAAA)]);

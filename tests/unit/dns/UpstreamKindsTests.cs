@@ -225,7 +225,7 @@ public sealed class UpstreamKindsTests : IDisposable
             return _upstream.Queries < 5 ? Silence() : [];
         };
         var asking = Task.Run(() => _server.Ask("slow.example", RrType.A).Data.ToList());
-        Assert.True(SpinWait.SpinUntil(() => _upstream.Queries >= 5, DnsTestServer.Patience));
+        Assert.True(SpinWait.SpinUntil(() => _upstream.Queries >= 5, DnsTestServer.Timeout));
         _upstream.AnswerLate(first!, Good(first!));
         Assert.Equal(["192.0.2.80"], await asking);
     }

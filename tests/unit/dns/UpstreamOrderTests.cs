@@ -408,10 +408,10 @@ public sealed class UpstreamOrderTests : IDisposable
     private static (string Address, uint Ttl) Result(ForwardResult result) =>
         (string.Join('.', result.Answer.Body.TakeLast(4)), result.Answer.Ttl);
 
-    private static void Until(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, DnsTestServer.Patience));
+    private static void Until(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, DnsTestServer.Timeout));
 
     private Task<ForwardResult> Ask(string name) =>
-        _forwarder.ResolveAsync(Query(name)).WaitAsync(TimeSpan.FromMilliseconds(DnsTestServer.Patience));
+        _forwarder.ResolveAsync(Query(name)).WaitAsync(TimeSpan.FromMilliseconds(DnsTestServer.Timeout));
 
     private void Advance(int milliseconds) => _time.Advance(TimeSpan.FromMilliseconds(milliseconds));
 

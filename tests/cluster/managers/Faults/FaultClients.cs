@@ -127,10 +127,10 @@ public sealed class FaultClients : IAsyncDisposable
                 : (HttpMethod.Patch, $"/v1/endpoints/{key}", new JsonObject { ["labels"] = labels });
             _known.TryAdd(key, 0);
             var invoked = Stopwatch.GetTimestamp();
-            (HttpStatusCode Status, JsonNode? Body, long Revision)? answer = null;
+            ApiAnswer? answer = null;
             try
             {
-                answer = await apis[at].WriteAsync(method, path, body);
+                answer = await apis[at].SendAsync(method, path, body);
             }
             catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
             {
@@ -168,7 +168,8 @@ public sealed class FaultClients : IAsyncDisposable
             var invoked = Stopwatch.GetTimestamp();
             try
             {
-                var (status, body, read) = await api.SendAsync(HttpMethod.Get, $"/v1/endpoints/{key}");
+                var answer = await api.SendAsync(HttpMethod.Get, $"/v1/endpoints/{key}");
+                var (status, body, read) = (answer.Status, answer.Body, answer.Read);
                 var returned = Stopwatch.GetTimestamp();
                 if (status == HttpStatusCode.OK)
                     _reads.Enqueue(new ClientRead(key, int.Parse((string)body!["labels"]![VersionLabel]!, CultureInfo.InvariantCulture),

@@ -8,13 +8,13 @@ namespace OverlayNet.UnitTests.Daemon.Api;
 
 public sealed class WatchTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     private static async Task<StreamReader> OpenAsync(ApiFixture f, string query) =>
         new(await f.Local.GetStreamAsync("/v1/watch" + query));
 
     private static async Task<WatchMessage> NextAsync(StreamReader stream) =>
-        JsonSerializer.Deserialize((await stream.ReadLineAsync().WaitAsync(Patience))!, OverlayNetJson.Default.WatchMessage)!;
+        JsonSerializer.Deserialize((await stream.ReadLineAsync().WaitAsync(Timeout))!, OverlayNetJson.Default.WatchMessage)!;
 
     private static Task<Written<Network>> NetworkAsync(ApiFixture f, string name) =>
         f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = name });
@@ -99,7 +99,7 @@ public sealed class WatchTests
         var last = 0L;
         while (thawed.Revision < f.Registry.Current.Revision)
         {
-            var line = (await reader.ReadLineAsync().WaitAsync(Patience))!;
+            var line = (await reader.ReadLineAsync().WaitAsync(Timeout))!;
             if (line.Length == 0 || line[0] != '{')
                 continue;
             var message = JsonSerializer.Deserialize(line, OverlayNetJson.Default.WatchMessage)!;
@@ -119,6 +119,6 @@ public sealed class WatchTests
         await using var f = await ApiFixture.StartAsync();
         using var stream = await OpenAsync(f, "");
         await NextAsync(stream);
-        await f.App.StopAsync().WaitAsync(Patience);
+        await f.App.StopAsync().WaitAsync(Timeout);
     }
 }

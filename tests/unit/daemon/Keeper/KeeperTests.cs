@@ -8,7 +8,7 @@ namespace OverlayNet.UnitTests.Daemon.Keeper;
 
 public class KeeperTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task A_successor_gets_the_same_socket()
@@ -17,7 +17,7 @@ public class KeeperTests
         var keeper = Task.Factory.StartNew(
             () => KeeperProcess.Run(path), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         // Until it listens: the client starts a process of its own where nobody does.
-        Assert.True(SpinWait.SpinUntil(() => Listens(path), Patience));
+        Assert.True(SpinWait.SpinUntil(() => Listens(path), Timeout));
         var socket = new System.Net.Sockets.Socket(System.Net.Sockets.AddressFamily.InterNetwork, System.Net.Sockets.SocketType.Dgram,
             System.Net.Sockets.ProtocolType.Udp);
         socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
@@ -49,7 +49,7 @@ public class KeeperTests
                 Assert.Equal(port, ((IPEndPoint)inherited.LocalEndPoint!).Port);
             second.Quit();
         }
-        Assert.Equal(0, await keeper.WaitAsync(Patience));
+        Assert.Equal(0, await keeper.WaitAsync(Timeout));
     }
 
     [Fact]
@@ -75,10 +75,10 @@ public class KeeperTests
             first.Put("dns/a", handle);
             first.Put("dns/b", handle);
             first.Drop("dns/b");
-            await dying.WaitAsync(Patience);
+            await dying.WaitAsync(Timeout);
             // Also what comes while there is none.
             first.Put("dns/c", handle);
-            await replaced.Task.WaitAsync(Patience);
+            await replaced.Task.WaitAsync(Timeout);
         }
         Supervisor.Failed -= Hear;
 
@@ -89,7 +89,7 @@ public class KeeperTests
                 inherited.Dispose();
             second.Quit();
         }
-        Assert.Equal(0, await next.WaitAsync(Patience));
+        Assert.Equal(0, await next.WaitAsync(Timeout));
     }
 
     private static void DieAtFirstDrop(DescriptorChannel listener)
