@@ -35,8 +35,8 @@ internal sealed class UncommittedHealth(EndpointJournal journal, SnapshotFollowe
                 {
                     any = true;
                     if (Next(backend.State, standing(backend.Id)?.Passing) is { } state)
-                        after = HealthRegistry.After(after, backend,
-                            new HealthChange(backend.Id, backend.State, state, 0, time.GetUtcNow().ToUnixTimeMilliseconds(), ""));
+                        after = new HealthChange(backend.Id, backend.State, state, 0, time.GetUtcNow().ToUnixTimeMilliseconds(), "")
+                            .ApplyTo(after, backend);
                 }
                 if (!ReferenceEquals(after, endpoint))
                     journal.Update(after, new EndpointUpdateRequest());

@@ -1,6 +1,7 @@
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Managers;
+using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 
 namespace OverlayNet.Daemon.Api;
@@ -11,6 +12,9 @@ internal static class ManagerCall
     extension(ApiCall call)
     {
         public ManagerApiServices Manager => (ManagerApiServices)call.Services;
+
+        /// <exception cref="RegistryException">409: this node is a worker.</exception>
+        public ClusterRegistry Registry => call.Manager.OwnRegistry ?? throw call.NotManager();
 
         /// <exception cref="RegistryException">409: this node is a worker.</exception>
         public ClusterSecrets Secrets => call.Manager.Secrets ?? throw call.NotManager();

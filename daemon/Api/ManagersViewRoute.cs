@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;

@@ -69,7 +69,7 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
                 await PublishAsync(new RegistrationChanges { Put = batch }, refusals, timeout.Token);
             await UpdateBackendsAsync(all.Values, refusals, timeout.Token);
             var removed = snapshot.Registrations.Values.Where(one => canPublish && one.NodeId == NodeId && !all.ContainsKey(one.ServiceId));
-            foreach (var batch in removed.Select(one => one.ServiceId).Chunk(RegistryCore.MaxChunk))
+            foreach (var batch in removed.Select(one => one.ServiceId).Chunk(Draft.MaxChunk))
             {
                 await PublishAsync(new RegistrationChanges { Remove = batch }, refusals, timeout.Token);
                 Array.ForEach(batch, Forget);
@@ -148,7 +148,7 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
         return true;
     }
 
-    private static IEnumerable<Registration[]> Batches(IEnumerable<Registration> all) => all.Chunk(RegistryCore.MaxChunk)
+    private static IEnumerable<Registration[]> Batches(IEnumerable<Registration> all) => all.Chunk(Draft.MaxChunk)
         .SelectMany(batch => batch.Sum(one => Json(one).Length) > MaxBatchBytes ? batch.Chunk(1) : [batch]);
 
     private static Registration WithoutOutput(Registration one) =>

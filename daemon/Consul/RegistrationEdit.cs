@@ -90,10 +90,10 @@ internal sealed class RegistrationEdit(ImmutableDictionary<string, LocalRegistra
     private void Put(LocalRegistration changed)
     {
         var id = changed.Service.ServiceId;
-        Limits.Check("Checks", changed.Checks.Count(check => check.Definition is not null), RegistrationRegistry.MaxChecks, "checks");
+        Limits.Check("Checks", changed.Checks.Count(check => check.Definition is not null), Limits.ChecksPerRegistration, "checks");
         var bare = changed.Service with { Checks = [.. changed.Checks.Select(check => check.State with { Output = "" })] };
         Limits.Check("body", JsonSerializer.SerializeToUtf8Bytes(bare, OverlayNetJson.Default.Registration).Length, MaxBytes, "bytes");
         All = id == Registration.NodeChecks && changed.Checks.Count == 0 ? All.Remove(id) : All.SetItem(id, changed);
-        Limits.Check("ID", All.Count, RegistrationRegistry.MaxPerNode, "instances on a node");
+        Limits.Check("ID", All.Count, Limits.RegistrationsPerNode, "instances on a node");
     }
 }

@@ -57,7 +57,7 @@ internal static class ServiceRequest
         var listed = body["Checks"] is null ? [] : body["Checks"] as JsonArray ?? throw Bad("Checks: the value is not a list of checks");
         var checks = listed.Prepend(body["Check"]).Where(IsSet)
             .Select(check => WithPlainNames(check as JsonObject ?? throw Bad($"Check: {check!.ToJsonString()} is not an object"))).ToList();
-        Limits.Check("Checks", checks.Count, RegistrationRegistry.MaxChecks, "checks");
+        Limits.Check("Checks", checks.Count, Limits.ChecksPerRegistration, "checks");
         return checks.Select((check, i) =>
             (check, $"service:{service.ServiceId}{(checks.Count > 1 ? $":{Names.Text(i + 1)}" : "")}", $"Service '{service.Name}' check"));
     }

@@ -2,6 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
 using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Diagnosis;
@@ -16,7 +17,7 @@ internal static class HostFindings
     {
         var self = agent.Membership;
         if (agent.Heartbeat.SeenAddress is not { } seen || seen.AddressFamily != self.Address.AddressFamily
-            || (self.LocalAddress is null && HostFacts.Has(seen)))
+            || (self.LocalAddress is null && RouteAddresses.HostHas(seen)))
             yield break;
         yield return new Finding
         {
@@ -25,7 +26,7 @@ internal static class HostFindings
             Object = self.NodeName,
             Message = $"the manager sees this node at {seen}, but the node advertises {self.Address}; " +
                 "other nodes exchange VXLAN packets only with the advertised address",
-            Remedy = HostFacts.Has(seen)
+            Remedy = RouteAddresses.HostHas(seen)
                 ? "there is no NAT between the two, so advertise public addresses on all nodes of this site or on none"
                 : $"if a 1:1 NAT gives this host that address, set 'node.advertiseAddress: {seen}' and restart the daemon; " +
                     "behind any other NAT, connect the nodes by a VPN",

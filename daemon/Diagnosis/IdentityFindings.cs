@@ -1,6 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Machine;
+using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -88,7 +89,7 @@ internal static class IdentityFindings
                 Remedy = "use an address of the same IP version; demote a manager that runs etcd, and promote it once it has the address",
             };
         }
-        if (!HostFacts.Has(membership.HostAddress))
+        if (!RouteAddresses.HostHas(membership.HostAddress))
         {
             yield return new Finding
             {

@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
@@ -7,6 +8,7 @@ using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -108,7 +110,7 @@ internal sealed class RecoveryFindings(
         return Error("store.unavailable", Name, $"this manager has no working store: {disk ?? problem}",
             disk is not null ? StateDisk.Remedy(state)
             : joinsAgain ? "repair this node's certificate or membership first"
-            : !own.Store.IsExternal && !HostFacts.Has(identity.Membership.HostAddress) ? WithoutAddress(own)
+            : !own.Store.IsExternal && !RouteAddresses.HostHas(identity.Membership.HostAddress) ? WithoutAddress(own)
             : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot, " +
                 $"or use 'overlaynet restore' with a file from {state}/backups on a host without the store setting"
             : own.OthersServe ? "the other managers work, and lost or outdated data is rebuilt from them automatically; if this " +

@@ -28,7 +28,7 @@ internal static class Offers
         var site = Site(snapshot, authorities) with
         {
             Nodes = nodes.ConvertAll(node => new PeerNode(node.Id, node.Name, peer.NodeNumbers[node.Id], node.Address, node.Tunnel!,
-                PeerWays.IsGateway(node),
+                PeeringRules.IsGateway(node),
                 [.. networks.Where(network => LocalNetworks.IsOn(snapshot, node.Id, network))
                     .Select(network => new PeerNetwork(peer.Numbers[network.Id], network.Vni))])),
             Exports = services.ConvertAll(service => new PeerExport(NameOf(service), peer.Numbers[service.Id],

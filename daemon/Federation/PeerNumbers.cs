@@ -19,7 +19,7 @@ internal static class PeerNumbers
         var networks = services.Select(service => service.NetworkId).Distinct().ToList();
         var nodes = snapshot.Nodes.Values.Where(node => NodeTunnel.Of(node) is not null && !node.LacksIPv6()
             && (peer.NodeNumbers.ContainsKey(node.Id) || knowsPeering(node.Id))
-            && (PeerWays.IsGateway(node) || networks.Any(id => LocalNetworks.IsOn(snapshot, node.Id, snapshot.Networks[id]))));
+            && (PeeringRules.IsGateway(node) || networks.Any(id => LocalNetworks.IsOn(snapshot, node.Id, snapshot.Networks[id]))));
         var exported = services.Where(service => PeeringRules.Exports(service, peer.Name)).Select(service => service.Id);
         var last = peer.LastNumber > 0 ? peer.LastNumber : peer.Numbers.Values.DefaultIfEmpty().Max();
         var free = isUsageCurrent ? After(last, PeeringRules.MostNumbers).Except(peer.Site.Usage?.Exports ?? []) : [];

@@ -274,7 +274,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         {
             await Task.Delay(SignsEvery, _time, cancellation);
             var before = Volatile.Read(ref _signs);
-            if (before.Count == 0 && !PassiveSigns.Services(_follower.Current).Any())
+            if (before.Count == 0 && !HealthTargets.EjectingServices(_follower.Current).Any())
                 continue;
             var signs = await Task.Run(() => PassiveSigns.Read(_follower.Current, _nodeId), cancellation);
             Volatile.Write(ref _signs, signs);

@@ -11,7 +11,7 @@ internal sealed partial class HealthDesk
     private Dictionary<string, Outlier> OutliersOf(Snapshot snapshot, long now)
     {
         var outliers = new Dictionary<string, Outlier>();
-        foreach (var service in PassiveSigns.Services(snapshot))
+        foreach (var service in HealthTargets.EjectingServices(snapshot))
         {
             var members = snapshot.BackendsOf(service).Own.All.Select(backend => backend.Id).ToHashSet();
             var sights = _nodes.Where(entry => _time.GetElapsedTime(entry.Value.At, now) < _options.SignsGoodFor)

@@ -18,10 +18,6 @@ internal static class PassiveSigns
     /// <summary>One lost segment is everyday; the second in a row waits for a peer that says nothing.</summary>
     private const int LeastRetransmits = 2;
 
-    /// <summary>Services whose endpoints are looked at.</summary>
-    public static IEnumerable<Service> Services(Snapshot snapshot) =>
-        snapshot.WatchedServices.Where(service => service.Health is { EjectPercent: > 0 });
-
     /// <summary>Looks into the namespaces of this node's containers, one after another; those that cannot be read say nothing.</summary>
     public static IReadOnlyList<PassiveSign> Read(Snapshot snapshot, string nodeId)
     {
@@ -86,7 +82,7 @@ internal static class PassiveSigns
     {
         var targets = new Dictionary<IPAddress, string>();
         // Connections are counted by address, so a container with several such services is judged for one: preferably its first.
-        foreach (var backend in Services(snapshot).SelectMany(service => snapshot.BackendsOf(service).All)
+        foreach (var backend in HealthTargets.EjectingServices(snapshot).SelectMany(service => snapshot.BackendsOf(service).All)
             .Where(backend => backend.Origin == BackendOrigin.Container).OrderBy(backend => backend.Id == backend.Endpoint.Id))
         {
             foreach (var address in backend.Addresses)

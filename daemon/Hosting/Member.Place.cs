@@ -77,7 +77,7 @@ internal sealed partial class Member
         return !HasAddress() && await ClusterTls.MemberAtAsync(address, identity, _stop.Token) == identity.Membership.NodeId;
     }
 
-    private bool HasAddress() => HostFacts.Has(_identity.Current.Membership.HostAddress);
+    private bool HasAddress() => RouteAddresses.HostHas(_identity.Current.Membership.HostAddress);
 
     private IPAddress? TowardsOthers()
     {

@@ -6,6 +6,7 @@ using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Consul;
 using OverlayNet.Daemon.Diagnosis;
+using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
@@ -257,7 +258,7 @@ internal sealed partial class Member : IAsyncDisposable
             Log.ManagerElsewhere(_loggers.CreateLogger<Member>(), _identity.Current.Membership.Address);
             return;
         }
-        var manager = new ManagerPart(_options, _identity, Agent, _directory, _events, _audit, _time, _loggers);
+        var manager = new ManagerPart(_options, _identity, new ManagersNode(Agent), _directory, _events, _audit, _time, _loggers);
         _manager = manager;
         await manager.StartAsync(store);
         await StartListenerAsync();

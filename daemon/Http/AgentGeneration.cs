@@ -39,7 +39,7 @@ internal static class AgentGeneration
         if (refusal.Status != StatusCodes.Status410Gone || Of(context) is null or 0
             || context.Connection is not { ClientCertificate: { } certificate, LocalIpAddress: { } address }
             || CertificateSubject.Of(certificate) is not { } caller || caller.NodeId != refusal.Error.Value
-            || services.Registry?.Nodes.WasRemoved(caller.NodeId) != false)
+            || services.Registry?.WasNodeRemoved(caller.NodeId) != false)
             return refusal.Error;
         return refusal.Error with
         {

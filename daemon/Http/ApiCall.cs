@@ -12,9 +12,6 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
 {
     public ApiServices Services { get; } = services;
 
-    /// <exception cref="RegistryException">409: this node is a worker.</exception>
-    public ClusterRegistry Registry => Services.Registry ?? throw NotManager();
-
     public Snapshot Current => Services.Current;
 
     public CallerIdentity Caller { get; } = caller;

@@ -7,7 +7,7 @@ namespace OverlayNet.Daemon.Http;
 
 /// <summary>What every request is answered from.</summary>
 /// <param name="Registry">Null on a worker, which answers reads only.</param>
-public record ApiServices(ClusterRegistry? Registry)
+public record ApiServices(IServedRegistry? Registry)
 {
     /// <summary>Where reads come from on a node without a registry of its own.</summary>
     public Func<Snapshot>? ReadFrom { get; init; }

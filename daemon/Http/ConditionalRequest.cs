@@ -38,7 +38,7 @@ internal static class ConditionalRequest
     public static async Task HandleAsync(ApiRoute route, ApiCall call, Precondition precondition)
     {
         // The client may have its tag from a manager that is ahead of this one.
-        if (route.Method != "GET" && call.Services.Registry is { } registry && !await registry.Replica.ConfirmAsync(call.Aborted))
+        if (route.Method != "GET" && call.Services.Registry is { } registry && !await registry.ConfirmAsync(call.Aborted))
             throw Refuse.Unavailable("the managers have no quorum, so If-Match cannot be checked");
         await precondition.RunAsync(() => route.Handle(call));
     }

@@ -17,7 +17,7 @@ internal static partial class RequestHandler
             return;
         context.Response.Headers[Protocol.ReadHeader] = services.Registry switch
         {
-            { } registry => await registry.Replica.ConfirmAsync(context.RequestAborted) ? "fresh" : "stale",
+            { } registry => await registry.ConfirmAsync(context.RequestAborted) ? "fresh" : "stale",
             null => services.CopyIsStale?.Invoke() == false ? "copy" : "stale",
         };
     }
@@ -35,7 +35,7 @@ internal static partial class RequestHandler
                 throw Refuse.Unavailable(
                     $"the cluster database of the manager at {context.Connection.LocalIpAddress} is not ready: {starting()}");
             AgentGeneration.Announce(context, services);
-            var known = services.Registry?.Replica.Leases.Revision ?? 0;
+            var known = services.Registry?.SeenRevision ?? 0;
             try
             {
                 await AnswerAsync(context, route, services);
@@ -44,7 +44,7 @@ internal static partial class RequestHandler
                 && e.Status is StatusCodes.Status404NotFound or StatusCodes.Status409Conflict or StatusCodes.Status410Gone)
             {
                 // Refused by what this manager's memory has; another manager may have acknowledged what is missing in it.
-                if (!await registry.Replica.ConfirmAsync(context.RequestAborted))
+                if (!await registry.ConfirmAsync(context.RequestAborted))
                 {
                     // A read says for itself that it may be behind.
                     if (route.Method == "GET" && e.Status != StatusCodes.Status410Gone)
@@ -54,7 +54,7 @@ internal static partial class RequestHandler
                         throw;
                     throw Refuse.Unavailable($"the managers have no quorum, so this error may be based on stale data: {e.Error.Message}");
                 }
-                if (registry.Replica.Leases.Revision == known)
+                if (registry.SeenRevision == known)
                     throw;
                 await AnswerAsync(context, route, services);
             }

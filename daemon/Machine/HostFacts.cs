@@ -54,13 +54,6 @@ public static class HostFacts
             [.. addresses.Where(CanBeNodeAddress).Select(one => one.Address).Except([own])]);
     }
 
-    /// <summary>True when an interface of this host has the address.</summary>
-    public static bool Has(IPAddress address)
-    {
-        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        return new RouteAddresses(socket).Dump().Any(entry => entry.Address.Equals(address));
-    }
-
     /// <summary>
     /// Prefixes of the host's main table, and the subnets in a VPN's own table. Defaults, link-local and multicast prefixes, and the routes
     /// of our own links are left out.

@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
@@ -50,7 +51,7 @@ internal static class FirstRestore
             LocalAddress = local,
             ApiPort = options.ApiPort,
         };
-        NodeIdentityClaims.CheckReachable(address);
+        NodeAddresses.CheckReachable(address);
         return new Prepared(backup, before, node, new RestorePlan(backup, Snapshot.Empty, null, node, time.GetUtcNow()));
     }
 

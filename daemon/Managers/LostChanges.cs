@@ -1,8 +1,10 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -22,7 +24,7 @@ internal sealed partial class LostChanges(StoreArchive archive, LostCopy copy, M
     public async Task RunAsync(ClusterRegistry registry, CancellationToken stop)
     {
         using var timer = new PeriodicTimer(Period, time);
-        while (await RegistryCore.TickAsync(timer, stop))
+        while (await timer.TickAsync(stop))
         {
             try
             {
@@ -49,7 +51,7 @@ internal sealed partial class LostChanges(StoreArchive archive, LostCopy copy, M
         if (isRolledBack && archive.NewestBackup("rebuild")?.FullName is { } path
             && BackupFile.HeaderOf(path) is { } saved && !lost.IsAfter(new RegistryPosition(saved.Incarnation, saved.Revision)))
         {
-            await registry.Reports.NoteAfterRollbackAsync(self.NodeId, ReportedObjects.Conflict(self.NodeName,
+            await registry.Reports.NoteAfterRollbackAsync(self.NodeId, RestoreConflicts.Of(self.NodeName,
                 $"manager {self.NodeName} had changes that the other managers lost in the rollback, and has saved them",
                 $"to get them back, revocations included, use 'overlaynet restore --force {path}' on {self.NodeName}"), stop);
         }

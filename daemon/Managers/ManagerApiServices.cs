@@ -10,8 +10,8 @@ using OverlayNet.Vip.Ingress;
 namespace OverlayNet.Daemon.Managers;
 
 /// <summary>What the manager's API works on.</summary>
-/// <param name="Registry">Null on a worker, which answers reads only.</param>
-public sealed record ManagerApiServices(ClusterRegistry? Registry, ClusterSecrets? Secrets, JoinService? Join) : ApiServices(Registry)
+/// <param name="OwnRegistry">Null on a worker, which answers reads only.</param>
+public sealed record ManagerApiServices(ClusterRegistry? OwnRegistry, ClusterSecrets? Secrets, JoinService? Join) : ApiServices(OwnRegistry)
 {
     /// <summary>Live flows and connections to a service's real servers from this node, by service id; null where there is no agent to
     /// ask.</summary>

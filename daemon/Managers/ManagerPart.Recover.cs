@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
@@ -153,7 +154,7 @@ internal sealed partial class ManagerPart
         var (stored, unreadable) = await TryExportAsync(cancel);
         var present = stored?.Try() ?? Snapshot;
         // The agent may have followed another manager while this one's etcd was cut off.
-        if (stored is { Header.Confirmed: false } && _agent.Follower.Committed is var followed
+        if (stored is { Header.Confirmed: false } && _node.Committed is var followed
             && followed.Position.IsAfter(present.Position))
             present = followed;
         // The agent's cache has no tokens and no CA, so any manager that has data knows more.
@@ -182,7 +183,7 @@ internal sealed partial class ManagerPart
         Step(kept is null ? $"could not back up the current cluster state before the restore, so its files are kept: {unreadable}"
             : $"saved a backup of the current cluster state to {kept}");
         var elsewhere = Math.Max(NewestElsewhere(), Rollback.NewerThan(present.Incarnation) ?? 0);
-        var known = new[] { restored.Incarnation, present.Incarnation, _agent.Follower.Committed.Incarnation, elsewhere }.Max();
+        var known = new[] { restored.Incarnation, present.Incarnation, _node.Committed.Incarnation, elsewhere }.Max();
         var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(known, _time.GetUtcNow()));
         await WaitForCertificateAsync(backup with { Content = plan.Content }, cancel);
         return await ReplaceRegistryAsync(identity, plan.Content, kept, steps, Step, cancel) with { Changes = plan.Changes };

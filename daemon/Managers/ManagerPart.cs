@@ -4,6 +4,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Federation;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Registry;
@@ -25,7 +26,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private static readonly TimeSpan SupervisePeriod = TimeSpan.FromSeconds(1), StuckAfter = TimeSpan.FromSeconds(30);
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
-    private readonly NodeAgent _agent;
+    private readonly IManagersNode _node;
     private readonly EventLog _events, _audit;
     private readonly TimeProvider _time;
     private readonly ILoggerFactory _loggers;
@@ -43,19 +44,20 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private long? _timelineLoadedAt;
     private Registry.Store.Etcd.Wire.StatusResponse? _status;
 
-    public ManagerPart(DaemonOptions options, IdentityHolder identity, NodeAgent agent, ManagerDirectory directory, EventLog events,
+    public ManagerPart(DaemonOptions options, IdentityHolder identity, IManagersNode node, ManagerDirectory directory, EventLog events,
         EventLog audit, TimeProvider time, ILoggerFactory loggers)
     {
         (_directory, _divergence, _servedAt) = (directory, new MemberDivergence(time), time.GetTimestamp());
         _options = options;
         _identity = identity;
-        _agent = agent;
+        _node = node;
         _events = events;
         _audit = audit;
         _time = time;
         _loggers = loggers;
         _http = new HttpClient(ClusterTls.CreateHandler(() => identity.Current)) { Timeout = Timeout.InfiniteTimeSpan };
-        Store = new ManagerStore(options, identity, agent.Registry.Over(_http, MajorityGeneration).JoinStoreAsync, time, loggers)
+        Store = new ManagerStore(options, identity,
+            (request, cancel) => node.JoinStoreAsync(request, _http, MajorityGeneration, cancel), time, loggers)
         {
             NewestElsewhere = NewestElsewhere,
             IsSuperseded = IsSuperseded,
@@ -120,7 +122,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
 
     private string NodeId => _identity.Current.Membership.NodeId;
 
-    private Snapshot Snapshot => Registry?.Current ?? _agent.Follower.Current;
+    private Snapshot Snapshot => Registry?.Current ?? _node.Current;
 
     /// <summary>Opens an embedded store before it returns; one of several managers comes up in the background, and the node serves its last
     /// snapshot meanwhile.</summary>
@@ -149,8 +151,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         _running.Add(Supervisor.LoopAsync("names of backends", async stop =>
         {
             await Ready.WaitAsync(stop);
-            await new BackendNames(Registry!, NodeId,
-                (name, type) => _agent.Dns.ExplainAsync(name, type, IPAddress.Loopback, networkId: null, forward: true),
+            await new BackendNames(Registry!, NodeId, _node.ResolveAsync,
                 (kind, action, name, message, revision) => _events.Append(kind, action, name, message, revision), _time)
                 .RunAsync(stop);
         }, _stop.Token, _time));
@@ -310,9 +311,9 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 PassToPeer = federation.PassOnAsync,
                 AdmitPeerChange = hold.AdmitChangeAsync,
                 HealthViews = desk,
-                PeerRoutes = () => _agent.PeerProber.Ways,
-                Flows = _agent.Plane.ReadFlows,
-                NewPortHolderFinder = () => _agent.IsWitness ? null
+                PeerRoutes = () => _node.PeerRoutes,
+                Flows = _node.ReadFlows,
+                NewPortHolderFinder = () => _node.IsWitness ? null
                     : HostSockets.HolderFinder(NodeResolver.Reserved(_options.ResolverAddresses)),
                 Time = _time,
                 Logger = logger,
@@ -324,7 +325,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private async Task WatchStoreAsync(CancellationToken stop)
     {
         using var timer = new PeriodicTimer(SupervisePeriod, _time);
-        while (await RegistryCore.TickAsync(timer, stop))
+        while (await timer.TickAsync(stop))
         {
             if (Store.Switch?.Identity.Incarnation is { } own && NewerStore() is { } newer && newer.Incarnation > own)
                 Rollback.Notice(own, newer);
@@ -345,7 +346,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private async Task SuperviseAsync()
     {
         using var timer = new PeriodicTimer(SupervisePeriod, _time);
-        while (await RegistryCore.TickAsync(timer, _stop.Token))
+        while (await timer.TickAsync(_stop.Token))
         {
             await TryAsync(() => Store.RefreshAsync(_stop.Token));
             await _divergence.CheckAsync(Store, Registry, _directory.Views, _stop.Token);

@@ -4,6 +4,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -71,7 +72,7 @@ internal sealed partial class ManagerStore
         await WithGateAsync(async () =>
         {
             // etcd cannot listen on an address that is gone. SQLite needs none, and lets the manager move.
-            if (Record is { } record && HostFacts.Has(Place.OnHost().Address))
+            if (Record is { } record && RouteAddresses.HostHas(Place.OnHost().Address))
                 await ReplaceClusterAsync(record, identity, content, isBackedUp, step, cancel);
             else
                 await ReplaceDatabaseAsync(identity, content, isBackedUp, step, cancel);

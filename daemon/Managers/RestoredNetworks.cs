@@ -12,7 +12,7 @@ internal static class RestoredNetworks
         {
             if (!restore.Backup.Networks.TryGetValue(network.Id, out var saved))
             {
-                if (ReportedNetworks.UnencryptedNamesake(restore.Backup, network) is { } predecessor)
+                if (EncryptionRules.UnencryptedNamesake(restore.Backup, network) is { } predecessor)
                     MergeEncryption(restore, network, predecessor);
                 continue;
             }

@@ -80,7 +80,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
         var next = StoreIdentity.Next(Math.Max(current, evidence.Copy.Incarnation), time.GetUtcNow());
         var recovery = registry.History.RecoveryFrom(evidence.Copy);
         await store.RaiseIncarnationAsync(current, next, [recovery.ToPut(), new Put(Keys.RolledBack, "1"u8.ToArray())], cancel);
-        await registry.Reports.NoteAsync(store.Place.Name, ReportedObjects.Conflict("registry",
+        await registry.Reports.NoteAsync(store.Place.Name, RestoreConflicts.Of("registry",
             "the cluster state was rolled back, for example with a disk snapshot; running containers were kept, but other changes " +
             "since the snapshot are lost",
             "make those changes again, above all removals of nodes and peers, and rotations of tokens, keys and the CA"), cancel);

@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -19,7 +20,7 @@ internal sealed class SummaryWriter(ClusterRegistry registry, string nodeId, Tim
     public async Task RunAsync(CancellationToken stop)
     {
         using var timer = new PeriodicTimer(Period, time);
-        while (await RegistryCore.TickAsync(timer, stop))
+        while (await timer.TickAsync(stop))
         {
             try
             {

@@ -27,7 +27,7 @@ internal sealed record GatewayRoute(ushort Number, ushort UnboundNumber, Node? O
     public static List<GatewayRoute> To(Snapshot snapshot, Peer peer)
     {
         var unbound = (
-            from ours in snapshot.Nodes.Values.Where(node => PeerWays.IsGateway(node) && peer.NodeNumbers.ContainsKey(node.Id))
+            from ours in snapshot.Nodes.Values.Where(node => PeeringRules.IsGateway(node) && peer.NodeNumbers.ContainsKey(node.Id))
                 .OrderBy(node => node.Id, StringComparer.Ordinal).Take(MaxGateways).DefaultIfEmpty()
             from theirs in peer.Site.Nodes.Where(node => node.Gateway)
                 .OrderBy(node => node.Id, StringComparer.Ordinal).Take(MaxGateways).DefaultIfEmpty()

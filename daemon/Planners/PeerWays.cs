@@ -36,8 +36,6 @@ public sealed record PeerWays(ImmutableDictionary<(string Peer, string Node), us
 
     public static string Word(ushort? way) => way switch { null => "none", 0 => "direct", _ => "gateway" };
 
-    public static bool IsGateway(Node node) => node.Labels.GetValueOrDefault(Peer.GatewayLabel) == "true";
-
     /// <summary>The peers for which a node exports, imports or forwards, in a stable order.</summary>
     public static List<Peer> PeersOf(Snapshot snapshot, string nodeId) =>
         [.. snapshot.Peers.Values.Where(peer => peer.NodeNumbers.ContainsKey(nodeId)).OrderBy(peer => peer.Slot)];

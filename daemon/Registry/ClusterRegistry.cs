@@ -8,7 +8,7 @@ namespace OverlayNet.Daemon.Registry;
 /// Every operation throws <see cref="RegistryException"/>; what was written is in <see cref="Current"/> when it returns.
 /// A cancelled operation may still be committed.
 /// </remarks>
-public sealed class ClusterRegistry : IAsyncDisposable
+public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
 {
     private readonly RegistryCore _core;
     private readonly NodeLiveness _liveness;
@@ -58,10 +58,8 @@ public sealed class ClusterRegistry : IAsyncDisposable
     public DataCentreNames DataCentres => new(_core);
     internal ExportRelays Relays => new(_core);
 
-    /// <summary>The newest registry this manager knows.</summary>
     public Snapshot Current => Replica.Current;
 
-    /// <summary>The data centre of nodes that do not say otherwise.</summary>
     public string Dc => Replica.State.Cluster.Dc;
 
     public IRegistryStore Store => Replica.Store;
@@ -71,6 +69,8 @@ public sealed class ClusterRegistry : IAsyncDisposable
 
     /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
     public bool IsRolledBack => _core.Options.IsRolledBack(Current.Incarnation);
+
+    public long SeenRevision => Replica.Leases.Revision;
 
     internal RegistryReplica Replica => _core.Replica;
 
@@ -91,6 +91,10 @@ public sealed class ClusterRegistry : IAsyncDisposable
     /// <inheritdoc cref="RegistryReplica.WaitForChangeAsync"/>
     public Task<Snapshot> WaitForChangeAsync(long afterRevision, CancellationToken cancel) =>
         Replica.WaitForChangeAsync(afterRevision, cancel);
+
+    public Task<bool> ConfirmAsync(CancellationToken cancel) => Replica.ConfirmAsync(cancel);
+
+    public bool WasNodeRemoved(string nodeId) => Nodes.WasRemoved(nodeId);
 
     public async ValueTask DisposeAsync()
     {

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 
@@ -48,7 +49,7 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, RemovedP
                     .. About(first).Networks,
                     .. known.Networks.Values.Where(one => next.Networks.TryGetValue(one.Id, out var stored)
                         ? (one.Encrypted, one.Name) != (stored.Encrypted, stored.Name)
-                        : ReportedNetworks.UnencryptedNamesake(next, one) is not null),
+                        : EncryptionRules.UnencryptedNamesake(next, one) is not null),
                 ],
                 PeerAccess = known.Peers.Values.Where(one => next.Peers.TryGetValue(one.Id, out var stored) && stored.Allow != one.Allow)
                     .ToDictionary(one => one.Id, one => one.Allow),

@@ -68,6 +68,13 @@ public sealed class RouteAddresses(NetlinkSocket socket)
         return socket.Dump(ref writer, Parse, "list addresses");
     }
 
+    /// <summary>Whether an interface of the caller's network namespace has the address.</summary>
+    public static bool HostHas(IPAddress address)
+    {
+        using var own = NetlinkSocket.Open(NetlinkProtocol.Route);
+        return new RouteAddresses(own).Dump().Any(entry => entry.Address.Equals(address));
+    }
+
     /// <exception cref="NetlinkException">The kernel refused; EEXIST when the link has it.</exception>
     public void Add(LinkAddress address) => Adding(address).Send(socket);
 

@@ -8,7 +8,7 @@ public sealed class ReserveRegistry(RegistryCore core)
     /// <returns>The node's reservations afterwards.</returns>
     public async Task<Written<List<Reservation>>> ChangeAsync(string nodeId, ReserveRequest request, CancellationToken cancel = default)
     {
-        foreach (var ids in request.Release.Chunk(RegistryCore.MaxChunk))
+        foreach (var ids in request.Release.Chunk(Draft.MaxChunk))
             await core.WriteAsync(draft => Release(draft, nodeId, ids), cancel);
         foreach (var size in request.Grow)
         {

@@ -11,7 +11,7 @@ internal static class VipAddressClaims
 {
     public static FloatingVip ChangeAddresses(Draft draft, FloatingVip before, FloatingVip after)
     {
-        var (old, fresh) = (AddressesOf(before), AddressesOf(after));
+        var (old, fresh) = (FloatingVipRules.AddressesOf(before), FloatingVipRules.AddressesOf(after));
         if (!FamiliesOf(before).SetEquals(FamiliesOf(after)))
             throw Refuse.Invalid("invalid-field", "addresses", string.Join(", ", after.Addresses),
                 "the address families (IPv4, IPv6) of an existing floating VIP cannot be changed",
@@ -27,8 +27,6 @@ internal static class VipAddressClaims
             givenUp[address.ToString()] = QuarantineEnd(draft, before);
         return after with { GivenUp = givenUp };
     }
-
-    public static List<IPAddress> AddressesOf(FloatingVip vip) => [.. vip.AllAddresses.Select(text => VirtualAddress.Parse(text).Address)];
 
     public static void ClaimAddress(Draft draft, FloatingVip vip, IPAddress address)
     {

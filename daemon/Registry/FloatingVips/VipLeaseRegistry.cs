@@ -71,7 +71,7 @@ public sealed class VipLeaseRegistry(RegistryCore core)
                 "give the node a priority, or the node labels that the floating VIP requires");
         // Renewed like this, it would keep an address that somebody else may be given: not before it has heard of the change. (An IPv6
         // router's link-local address is made of its VRID.)
-        var addresses = vips.SelectMany(VipAddressClaims.AddressesOf).ToHashSet();
+        var addresses = vips.SelectMany(FloatingVipRules.AddressesOf).ToHashSet();
         if (lease.Holder is not null && request.Addresses?.Any(address => !address.IsIPv6LinkLocal && !addresses.Contains(address)) == true)
             return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
         if (table.Leases.TryGetValue(set, out var known) && known.Revision == request.GuardRevision && !Follows(known.Value, lease))

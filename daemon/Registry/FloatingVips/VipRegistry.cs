@@ -14,7 +14,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
     public async Task<Written<FloatingVip>> CreateAsync(VipCreateRequest request, string by = "local",
         CancellationToken cancel = default)
     {
-        var defaults = VipOptions.Set.Defaults with { Id = RegistryCore.NewId(), Name = Names.Label("name", request.Name) };
+        var defaults = VipOptions.Set.Defaults with { Id = Keys.NewId(), Name = Names.Label("name", request.Name) };
         var written = await core.WriteAsync(draft => draft.Snapshot.Vips.GetValueOrDefault(defaults.Id)
             ?? Plan(draft, defaults with { CreatedAtUnixMs = draft.NowUnixMs }, request), cancel);
         core.Record(Kinds.Vip, "create", defaults.Name, by, written.Revision,
@@ -107,7 +107,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
     {
         ClaimName(draft, vip);
         ClaimVrid(draft, vip);
-        foreach (var address in VipAddressClaims.AddressesOf(vip))
+        foreach (var address in FloatingVipRules.AddressesOf(vip))
             VipAddressClaims.ClaimAddress(draft, vip, address);
         CheckGroup(draft.Snapshot, vip);
     }
@@ -199,7 +199,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
     {
         var id = vip.Id;
         var lease = draft.State.Leases.Leases.GetValueOrDefault(vip.LeaseSet);
-        VipAddressClaims.Release(draft, vip, VipAddressClaims.AddressesOf(vip), mayBeHeld: lease.Value?.Holder is not null);
+        VipAddressClaims.Release(draft, vip, FloatingVipRules.AddressesOf(vip), mayBeHeld: lease.Value?.Holder is not null);
         draft.Release(Keys.VipName(vip.Name));
         draft.GuardUnchanged(Keys.VipVrid(vip.Interface, vip.Vrid));
         if (!draft.Snapshot.VipsWithVridOf(vip).Any(other => other.Id != id && other.Interface == vip.Interface))

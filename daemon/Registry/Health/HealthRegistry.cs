@@ -41,7 +41,8 @@ public sealed class HealthRegistry(RegistryCore core)
                                     ?? draft.Snapshot.Services[server.ServiceId!], server, change);
                             continue;
                         }
-                        changed[server.Endpoint.Id] = After(changed.GetValueOrDefault(server.Endpoint.Id, server.Endpoint), server, change);
+                        changed[server.Endpoint.Id] =
+                            change.ApplyTo(changed.GetValueOrDefault(server.Endpoint.Id, server.Endpoint), server);
                     }
                     foreach (var endpoint in changed.Values)
                         draft.Put(endpoint);
@@ -99,14 +100,4 @@ public sealed class HealthRegistry(RegistryCore core)
             draft.Put(change.After);
         return true;
     }
-
-    /// <summary>An endpoint after a change of one of its backends.</summary>
-    internal static Endpoint After(Endpoint endpoint, Backend server, HealthChange change) => server.Id == endpoint.Id
-        ? endpoint with { State = change.To, RampEighths = change.RampEighths, StateSinceUnixMs = change.SinceUnixMs }
-        : endpoint with
-        {
-            FurtherServices = [.. endpoint.FurtherServices.Select(further => further.ServiceId == server.ServiceId
-                ? further with { State = change.To, RampEighths = change.RampEighths, StateSinceUnixMs = change.SinceUnixMs }
-                : further)],
-        };
 }

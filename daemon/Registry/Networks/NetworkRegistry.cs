@@ -12,7 +12,7 @@ public sealed class NetworkRegistry(RegistryCore core)
         NetworkCreateRequest request, string by = "local", CancellationToken cancel = default)
     {
         var wanted = NetworkSettings.Parse(request);
-        var id = RegistryCore.NewId();
+        var id = Keys.NewId();
         var written = await core.WriteAsync(draft => PlanNetwork(draft, wanted, id), cancel);
         core.Record(Kinds.Network, "create", written.Value.Name, by, written.Revision,
             $"VNI {written.Value.Vni}, {string.Join(", ", SubnetAllocation.Subnets(written.Value))}");

@@ -37,7 +37,7 @@ internal static class ConflictUpkeep
                 .Select(one => skewMs > MinSkewMs && one.NodeClockUnixMs is null && one.IsRecent(draft.NowUnixMs)
                     ? one with { NodeClockUnixMs = one.AtUnixMs + skewMs }
                     : one).ToList();
-            if (!kept.SequenceEqual(node.Conflicts!) && changed++ < RegistryCore.MaxChunk)
+            if (!kept.SequenceEqual(node.Conflicts!) && changed++ < Draft.MaxChunk)
                 draft.Put(node with { Conflicts = kept });
         }
     }

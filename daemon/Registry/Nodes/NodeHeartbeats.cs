@@ -1,6 +1,7 @@
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -264,7 +265,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     internal async Task WatchAsync(CancellationToken stop)
     {
         using var timer = new PeriodicTimer(liveness.LookEvery, core.Time);
-        while (await RegistryCore.TickAsync(timer, stop))
+        while (await timer.TickAsync(stop))
         {
             if (core.Replica.IsStale)
             {

@@ -23,7 +23,7 @@ internal static class NodeIdentityClaims
         };
         try
         {
-            CheckReachable(after.Address);
+            NodeAddresses.CheckReachable(after.Address);
             CheckNodeName(draft.Snapshot, after);
             CheckNodeAddress(draft.Snapshot, after);
         }
@@ -66,15 +66,4 @@ internal static class NodeIdentityClaims
             throw Refuse.Conflict("address-taken", "address", node.Address.ToString(), $"node '{other.Name}' already has this address",
                 $"give this node's own address, or remove the old node with 'overlaynet node rm --force {other.Name}'");
     }
-
-    public static void CheckReachable(IPAddress address)
-    {
-        if (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any) || address.Equals(IPAddress.Broadcast)
-            || IsMulticast(address))
-            throw Refuse.Invalid("invalid-address", "address", address.ToString(), "other nodes cannot reach this address",
-                "give this host's address on the network that connects the nodes");
-    }
-
-    private static bool IsMulticast(IPAddress address) =>
-        address.IsIPv6Multicast || (Prefixes.Bits(address) == 32 && address.GetAddressBytes()[0] is >= 224 and < 240);
 }

@@ -11,7 +11,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
         Names.Id("id", node.Id);
         Names.Label("name", node.Name);
         Names.Label("dc", node.Dc);
-        NodeIdentityClaims.CheckReachable(node.Address);
+        NodeAddresses.CheckReachable(node.Address);
         if (core.Current.PeerNamed(node.Dc) is not null)
             throw Refuse.Conflict("dc-taken", "node.dc", node.Dc, "a peer cluster has this name",
                 $"set node.dc to {core.Replica.State.Cluster.Dc} on the joining host, and restart its daemon");
@@ -25,7 +25,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
     {
         Names.Id("id", node.Id);
         Names.Label("dc", node.Dc);
-        NodeIdentityClaims.CheckReachable(node.Address);
+        NodeAddresses.CheckReachable(node.Address);
         var written = await core.WriteAsync(
             draft =>
             {
@@ -221,11 +221,11 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
                 $"the node still has endpoints: {Names.Some([.. endpoints.Select(e => $"'{e.Name}'")])}",
                 "detach the endpoints first, or use --force to remove them with the node");
         // Containers' endpoints come first, nodes' own last, in as many commits as it takes.
-        foreach (var endpoint in endpoints.Take(RegistryCore.MaxChunk))
+        foreach (var endpoint in endpoints.Take(Draft.MaxChunk))
             EndpointPlans.Remove(draft, draft.Snapshot.Networks[endpoint.NetworkId], endpoint);
         if (endpoints.Count > 0)
             return (node, false);
-        var vips = VipMembers.WithoutId(draft.Snapshot, node).Take(RegistryCore.MaxChunk).ToList();
+        var vips = VipMembers.WithoutId(draft.Snapshot, node).Take(Draft.MaxChunk).ToList();
         foreach (var vip in vips)
             draft.Put(vip);
         if (vips.Count > 0)

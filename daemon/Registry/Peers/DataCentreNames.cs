@@ -30,7 +30,7 @@ public sealed class DataCentreNames(RegistryCore core)
         if (PeeringRules.IsReserved(name) || draft.Snapshot.PeerNamed(name) is not null)
             throw Refuse.Invalid("invalid-name", "name", name, "the name is reserved, or is the name of a peer", "choose another name");
         draft.GuardUnchanged(Keys.Peers);
-        foreach (var node in draft.Snapshot.Nodes.Values.Where(node => node.Dc == from).Take(RegistryCore.MaxChunk))
+        foreach (var node in draft.Snapshot.Nodes.Values.Where(node => node.Dc == from).Take(Draft.MaxChunk))
             draft.Put(node with { Dc = name });
         if (draft.IsEmpty && draft.State.Cluster.Dc == from)
         {

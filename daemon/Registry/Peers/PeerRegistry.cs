@@ -179,7 +179,7 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
     private async Task ChangeServicesAsync(Func<Service, ServicePeering, Service> change, CancellationToken cancel)
     {
         var changing = core.Current.Services.Values.Where(one => one.Peering is { } peering && !ReferenceEquals(change(one, peering), one));
-        foreach (var some in changing.Chunk(RegistryCore.MaxChunk))
+        foreach (var some in changing.Chunk(Draft.MaxChunk))
         {
             await core.WriteAsync(
                 draft =>

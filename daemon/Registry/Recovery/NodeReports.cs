@@ -129,7 +129,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
     {
         foreach (var peer in core.Current.Peers.Values.Where(peer => secretHashes.Contains(peer.SecretHash)))
         {
-            await NoteAsync(nodeId, ReportedObjects.Conflict(peer.Name,
+            await NoteAsync(nodeId, RestoreConflicts.Of(peer.Name,
                 $"peer {peer.Name} was removed before the restore or rollback, and stays removed",
                 "to peer the clusters again, start with 'overlaynet peer token create'"), cancel);
             try
@@ -159,7 +159,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
         if (await RepeatAsync(nodeId, draft => plan(draft, endpoint, report with { Services = [] }), cancel) is { } error)
             return error;
         if (report.Services.FirstOrDefault(one => endpoint.Serves(one.Id) && !core.Current.Services.ContainsKey(one.Id)) is { } lost)
-            await NoteAsync(nodeId, ReportedObjects.Conflict(lost.Name,
+            await NoteAsync(nodeId, RestoreConflicts.Of(lost.Name,
                 $"service '{lost.Name}' could not be kept, so its running containers no longer serve it: {reason.Message}",
                 $"{reason.Remedy}; then create the service again, and restart its containers or attach them again"), cancel);
         return null;
@@ -174,7 +174,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
         else if (core.Current.Nodes.ContainsKey(node.Id))
             await RepeatAsync(reporter, draft => IsHeard(node.Id) ? null : ReportedNodes.PlanAddress(draft, node), cancel);
         else if (await RepeatAsync(reporter, draft => ReportedNodes.PlanMissing(draft, node, IsHeard), cancel) is { } error)
-            await NoteAsync(reporter, ReportedObjects.Conflict(node.Name,
+            await NoteAsync(reporter, RestoreConflicts.Of(node.Name,
                 $"node '{node.Name}' ({node.Id}) is missing from the restored cluster state and could not be kept, so its containers " +
                     $"are unreachable until it joins again: {error.Message}",
                 "remove the other node with 'overlaynet node rm --force ID', then run 'overlaynet join' on this one"), cancel);

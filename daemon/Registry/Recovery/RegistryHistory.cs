@@ -9,7 +9,7 @@ internal sealed class RegistryHistory(RegistryCore core)
     public Task BeginTimelineAsync(CancellationToken cancel) => core.WriteAsync(
         draft =>
         {
-            draft.State.Timelines.Begin(draft, RegistryCore.NewId());
+            draft.State.Timelines.Begin(draft, Keys.NewId());
             return true;
         }, cancel);
 

@@ -8,22 +8,17 @@ internal static class ReportedNetworks
     /// <summary>Only an operator turns encryption off, never a restore or rollback.</summary>
     public static RestoreConflict? PlanEncryption(Draft draft, Network reported)
     {
-        if ((draft.Snapshot.Networks.GetValueOrDefault(reported.Id) ?? UnencryptedNamesake(draft.Snapshot, reported)) is not { } stored
+        if ((draft.Snapshot.Networks.GetValueOrDefault(reported.Id)
+                ?? EncryptionRules.UnencryptedNamesake(draft.Snapshot, reported)) is not { } stored
             || stored.Encrypted == reported.Encrypted)
             return null;
         if (stored.Encrypted)
-            return ReportedObjects.Conflict(stored.Name,
+            return RestoreConflicts.Of(stored.Name,
                 $"network '{stored.Name}' is encrypted again, so nodes that are unadmitted or have no WireGuard cannot use it",
                 $"if encryption was turned off on purpose, use 'overlaynet network update --encrypted=false {stored.Name}'", stored.Id);
         draft.Put(stored with { Encrypted = true });
         return null;
     }
-
-    /// <summary>The network that an encrypted one has replaced, as when it was removed and created again to encrypt it.</summary>
-    public static Network? UnencryptedNamesake(Snapshot registry, Network network) =>
-        network.Encrypted && registry.Find(Kinds.Network, network.Name).Value is { Encrypted: false } other && other.Name == network.Name
-            ? other
-            : null;
 
     /// <summary>Keeps the newer name of a network with running containers, which would get new interfaces under another.</summary>
     public static RestoreConflict? PlanName(Draft draft, Network reported)
@@ -72,18 +67,18 @@ internal static class ReportedNetworks
         draft.GuardUnchanged(Keys.Subnets);
         draft.Mark(Keys.Subnets, kept.Id);
         return namesake is not null ? Renamed(kept)
-            : overlapping is not null ? ReportedObjects.Conflict(name,
+            : overlapping is not null ? RestoreConflicts.Of(name,
                 $"network '{name}' was kept for its running containers, and overlaps network '{overlapping.Name}'; " +
                     "hosts reach only the former",
                 "remove the network that is no longer needed with 'overlaynet network rm'", overlapping.Id)
             : holder is not null ? Renumbered(kept)
             : null;
 
-        RestoreConflict Renamed(Network older) => ReportedObjects.Conflict(name,
+        RestoreConflict Renamed(Network older) => RestoreConflicts.Of(name,
             $"two networks were named '{name}'; the older one is now '{older.Name}'",
             $"if it is no longer needed, remove it with 'overlaynet network rm {older.Name}'", older.Id);
 
-        RestoreConflict Renumbered(Network moved) => ReportedObjects.Conflict(moved.Name,
+        RestoreConflict Renumbered(Network moved) => RestoreConflicts.Of(moved.Name,
             $"two networks had VNI {network.Vni}; '{moved.Name}' now has VNI {moved.Vni}",
             "update anything that depends on the VNI, such as a cluster file, or remove the network that is no longer needed", moved.Id);
     }

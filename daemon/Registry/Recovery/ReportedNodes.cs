@@ -23,7 +23,7 @@ internal static class ReportedNodes
         Names.Id("id", node.Id);
         Names.Label("name", node.Name);
         Names.Label("dc", node.Dc);
-        NodeIdentityClaims.CheckReachable(node.Address);
+        NodeAddresses.CheckReachable(node.Address);
         if (node.Tunnel is { } tunnel)
             EncryptionRules.Check(tunnel);
         var earlier = EarlierSelf(draft, node);
@@ -51,7 +51,7 @@ internal static class ReportedNodes
     {
         if (Expected(draft, reported.Id) is { Role: NodeRole.Worker } stored && !stored.Address.Equals(reported.Address))
         {
-            NodeIdentityClaims.CheckReachable(reported.Address);
+            NodeAddresses.CheckReachable(reported.Address);
             NodeRegistry.PlanNode(draft, stored with { Address = reported.Address });
         }
         return null;

@@ -9,12 +9,9 @@ namespace OverlayNet.Daemon.Registry;
 /// </summary>
 internal static class ReportedObjects
 {
-    public static RestoreConflict Conflict(string name, string message, string remedy, string? networkId = null) =>
-        new() { Object = name, Message = message, Remedy = remedy, NetworkId = networkId };
+    public static string OtherName(string name) => $"{name[..Math.Min(name.Length, 56)]}-{Keys.NewId()[..6]}";
 
-    public static string OtherName(string name) => $"{name[..Math.Min(name.Length, 56)]}-{RegistryCore.NewId()[..6]}";
-
-    public static RestoreConflict SameName(string name, Endpoint renamed) => Conflict(name,
+    public static RestoreConflict SameName(string name, Endpoint renamed) => RestoreConflicts.Of(name,
         $"two running containers were named '{name}'; the one at {EndpointPlans.Addresses(renamed)} is now '{renamed.Name}'",
         "stop the container that is no longer needed");
 
@@ -26,7 +23,7 @@ internal static class ReportedObjects
             || stored.Peering?.ExportedTo.Where(peer => !PeeringRules.Exports(reported, peer)).ToList() is not [_, ..] peers)
             return null;
         ExportPlans.Withdraw(draft, stored, peers);
-        return Conflict(stored.Name,
+        return RestoreConflicts.Of(stored.Name,
             $"service '{stored.Name}' got the containers of a newer service that was not exported to {string.Join(", ", peers)}, " +
                 "so that export was withdrawn",
             "if the peer should reach these containers, export the service again with 'overlaynet service export'");
@@ -93,7 +90,7 @@ internal static class ReportedObjects
         if (LostSettings(reported, service).ToList() is not [_, ..] lost)
             return null;
         var holder = draft.Snapshot.Services.Values.FirstOrDefault(other => other.Ports.Any(port => reported.Ports.Any(port.Overlaps)));
-        return Conflict(service.Name,
+        return RestoreConflicts.Of(service.Name,
             $"service '{service.Name}' was kept for its running containers, but without {string.Join(", ", lost)}",
             (holder is null ? "" : $"service '{holder.Name}' of network '{draft.Snapshot.Networks[holder.NetworkId].Name}' has the " +
                 "port, so remove that service and its floating VIPs first; ") +
@@ -107,7 +104,7 @@ internal static class ReportedObjects
         draft.Free(network.Id, service.Vip4);
         draft.Free(network.Id, service.Vip6);
         draft.Put(moved);
-        return Conflict(service.Name,
+        return RestoreConflicts.Of(service.Name,
             $"service '{service.Name}' has a new service VIP, because a container or a newer service has its old one",
             "update clients that use the address instead of the name; 'overlaynet service ls' shows the new one");
     }

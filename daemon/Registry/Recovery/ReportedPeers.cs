@@ -13,7 +13,7 @@ internal static class ReportedPeers
             if (draft.Snapshot.Peers.GetValueOrDefault(id) is { } peer && PeeringRules.AllowsLess(allow, than: peer.Allow))
             {
                 draft.Put(peer with { Allow = allow });
-                return ReportedObjects.Conflict(peer.Name,
+                return RestoreConflicts.Of(peer.Name,
                     $"peer {peer.Name} has '--allow {allow}' again, as it had before the rollback",
                     $"if it should have more access: overlaynet peer update --allow {peer.Allow} {peer.Name}");
             }
@@ -24,7 +24,7 @@ internal static class ReportedPeers
                 && peers?.Exists(peer => PeeringRules.Exports(service, peer)) == true)
             {
                 ExportPlans.Withdraw(draft, service, peers);
-                return ReportedObjects.Conflict(service.Name,
+                return RestoreConflicts.Of(service.Name,
                     $"the export of service '{service.Name}' to {string.Join(", ", peers)} was withdrawn, because it did not exist " +
                         "just before the rollback",
                     "if you exported it since, repeat 'overlaynet service export'");

@@ -5,12 +5,10 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Stores the copies of the instances that were registered through the nodes' Consul API.</summary>
 public sealed class RegistrationRegistry(RegistryCore core)
 {
-    public const int MaxPerNode = 4096, MaxChecks = 32;
-
     /// <returns>The ids of the registrations that are new.</returns>
     public async Task<Written<List<string>>> ChangeAsync(string nodeId, RegistrationChanges changes, string by, CancellationToken cancel)
     {
-        Limits.Check("put", changes.Put.Count + changes.Remove.Count, RegistryCore.MaxChunk, "changes");
+        Limits.Check("put", changes.Put.Count + changes.Remove.Count, Draft.MaxChunk, "changes");
         foreach (var registration in changes.Put)
             Validate(nodeId, registration);
         var written = await core.WriteAsync(draft => Plan(draft, nodeId, changes), cancel);
@@ -27,8 +25,9 @@ public sealed class RegistrationRegistry(RegistryCore core)
         draft.Require(Kinds.Node, nodeId, nodeId);
         var added = changes.Put.Select(one => one.Id).Where(id => !stored.ContainsKey(id)).ToList();
         // A node adds before it removes, so it may hold two generations for a moment.
-        if (added.Count > 0 && stored.Count >= MaxPerNode)
-            Limits.Check("put", stored.Values.Count(one => one.NodeId == nodeId) + added.Count, 2 * MaxPerNode, "instances on a node");
+        if (added.Count > 0 && stored.Count >= Limits.RegistrationsPerNode)
+            Limits.Check("put", stored.Values.Count(one => one.NodeId == nodeId) + added.Count, 2 * Limits.RegistrationsPerNode,
+                "instances on a node");
         foreach (var registration in changes.Put)
             draft.Put(registration);
         foreach (var id in changes.Remove.Select(serviceId => Registration.IdOf(nodeId, serviceId)).Where(stored.ContainsKey))

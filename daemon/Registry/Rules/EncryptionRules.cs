@@ -44,4 +44,10 @@ internal static class EncryptionRules
             throw Refuse.Invalid("invalid-key", "tunnel", null, "the value is not a valid WireGuard public key and port",
                 "send a 32-byte key in base64 and a port number");
     }
+
+    /// <summary>The network that an encrypted one has replaced, as when it was removed and created again to encrypt it.</summary>
+    public static Network? UnencryptedNamesake(Snapshot registry, Network network) =>
+        network.Encrypted && registry.Find(Kinds.Network, network.Name).Value is { Encrypted: false } other && other.Name == network.Name
+            ? other
+            : null;
 }

@@ -1,4 +1,6 @@
+using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -19,6 +21,8 @@ internal static class FloatingVipRules
     public static IReadOnlyList<Node> Members(Snapshot snapshot, FloatingVip vip) =>
         [.. snapshot.Nodes.Values.Where(node => vip.PriorityOf(node) > 0).OrderByDescending(node => vip.PriorityOf(node))
             .ThenBy(node => node.Id, StringComparer.Ordinal)];
+
+    public static List<IPAddress> AddressesOf(FloatingVip vip) => [.. vip.AllAddresses.Select(text => VirtualAddress.Parse(text).Address)];
 
     /// <summary>The VIPs of one lease set, in an order that is the same everywhere.</summary>
     public static IReadOnlyList<FloatingVip> OfSet(Snapshot snapshot, string set) => [.. snapshot.VipsOfSet(set)];

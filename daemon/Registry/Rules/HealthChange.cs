@@ -8,4 +8,15 @@ namespace OverlayNet.Daemon.Registry;
 /// <param name="SinceUnixMs">What <see cref="Endpoint.StateSinceUnixMs"/> becomes.</param>
 /// <param name="Ejected">It goes because clients fare badly with it.</param>
 public sealed record HealthChange(string EndpointId, EndpointState From, EndpointState To, int RampEighths, long SinceUnixMs, string Reason,
-    bool Ejected = false);
+    bool Ejected = false)
+{
+    /// <summary>An endpoint after this change of one of its backends.</summary>
+    internal Endpoint ApplyTo(Endpoint endpoint, Backend backend) => backend.Id == endpoint.Id
+        ? endpoint with { State = To, RampEighths = RampEighths, StateSinceUnixMs = SinceUnixMs }
+        : endpoint with
+        {
+            FurtherServices = [.. endpoint.FurtherServices.Select(further => further.ServiceId == backend.ServiceId
+                ? further with { State = To, RampEighths = RampEighths, StateSinceUnixMs = SinceUnixMs }
+                : further)],
+        };
+}

@@ -39,4 +39,8 @@ public static class HealthTargets
                 "the health check names no port, and the service has no port with the check's protocol",
                 "add a port to the check, as in tcp:5432 or http:8080/path, or give the service a --port");
     }
+
+    /// <summary>The services whose backends are ejected when clients' connections to them fail.</summary>
+    public static IEnumerable<Service> EjectingServices(Snapshot snapshot) =>
+        snapshot.WatchedServices.Where(service => service.Health is { EjectPercent: > 0 });
 }

@@ -184,4 +184,6 @@ internal static class PeeringRules
 
     private static IEnumerable<string> List(string names) =>
         names.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).Distinct();
+
+    public static bool IsGateway(Node node) => node.Labels.GetValueOrDefault(Peer.GatewayLabel) == "true";
 }

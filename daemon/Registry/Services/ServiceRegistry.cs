@@ -8,7 +8,7 @@ public sealed class ServiceRegistry(RegistryCore core)
     public async Task<Written<Service>> CreateAsync(
         ServiceCreateRequest request, string by = "local", CancellationToken cancel = default)
     {
-        var (id, name) = (RegistryCore.NewId(), Names.NewService("name", request.Name));
+        var (id, name) = (Keys.NewId(), Names.NewService("name", request.Name));
         var written = await core.WriteAsync(
             draft => draft.Snapshot.Services.GetValueOrDefault(id) ?? Plan(draft, ServiceOptions.Set.Defaults with
             {
@@ -148,7 +148,7 @@ public sealed class ServiceRegistry(RegistryCore core)
                     $"overlaynet service rm --force --network {draft.Snapshot.Networks[service.NetworkId].Name} {service.Name}");
         if (members.Count > 0)
         {
-            foreach (var endpoint in members.Take(RegistryCore.MaxChunk))
+            foreach (var endpoint in members.Take(Draft.MaxChunk))
                 draft.Put(ServedServices.Keep(endpoint, served => served != id));
             return (service, false);
         }

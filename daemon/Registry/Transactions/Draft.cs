@@ -10,6 +10,9 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>A transaction being put together from what is in memory; the guards make sure that it still was so.</summary>
 internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quarantine)
 {
+    /// <summary>Objects that a bulk change puts into one transaction.</summary>
+    public const int MaxChunk = 20;
+
     public const string SubnetFull = "subnet-full";
 
     private readonly Dictionary<string, Guard> _guards = new(StringComparer.Ordinal);
@@ -240,7 +243,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     /// <summary>Reserves for a node an address that this transaction has allocated, or takes from one of the node's endpoints.</summary>
     public void Reserve(string nodeId, string networkId, IPAddress address, bool forNode)
     {
-        var id = RegistryCore.NewId();
+        var id = Keys.NewId();
         Put(new Reservation
         {
             Id = id,

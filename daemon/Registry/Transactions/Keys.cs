@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Cryptography;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
@@ -139,4 +140,7 @@ internal static class Keys
     public static string RemovedPeer(Peer peer) => $"{RemovedPeerPrefix}{peer.Id}/{peer.SecretHash}";
 
     public static string RemovedExport(string serviceId, string peer) => $"{RemovedExportPrefix}{serviceId}/{peer}";
+
+    /// <summary>A random id for an object, or for a key of its own.</summary>
+    public static string NewId() => RandomNumberGenerator.GetHexString(12, lowercase: true);
 }

@@ -5,17 +5,12 @@ using OverlayNet.Daemon.Telemetry;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>The result of a write, and the revision at which it can be seen.</summary>
-public readonly record struct Written<T>(T Value, long Revision);
-
 /// <summary>
 /// Runs transactions. Each is planned on the replica in memory, committed to the store with guards on what the plan read, and planned
 /// again if a guard failed.
 /// </summary>
 public sealed class RegistryCore
 {
-    /// <summary>Objects that a bulk change puts into one transaction.</summary>
-    internal const int MaxChunk = 20;
     private const int MaxAttempts = 100;
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(15);
 
@@ -30,21 +25,6 @@ public sealed class RegistryCore
     internal TimeProvider Time => Options.Time;
 
     internal ILogger Logger => Options.Logger;
-
-    internal static string NewId() => RandomNumberGenerator.GetHexString(12, lowercase: true);
-
-    /// <returns>False: cancelled.</returns>
-    internal static async Task<bool> TickAsync(PeriodicTimer timer, CancellationToken stop)
-    {
-        try
-        {
-            return await timer.WaitForNextTickAsync(stop);
-        }
-        catch (OperationCanceledException)
-        {
-            return false;
-        }
-    }
 
     /// <summary>Adds a change to the event log.</summary>
     internal void Record(string kind, string action, string name, string by, long revision, string message = "") =>

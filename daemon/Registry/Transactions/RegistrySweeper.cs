@@ -1,4 +1,5 @@
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -14,15 +15,15 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
     public async Task RunAsync(CancellationToken stop)
     {
         using var timer = new PeriodicTimer(SweepPeriod, core.Time);
-        while (await RegistryCore.TickAsync(timer, stop))
+        while (await timer.TickAsync(stop))
         {
             try
             {
                 await FreeOrphansAsync(core, stop);
-                while ((await core.WriteAsync(ForgetFreed, stop)).Value == RegistryCore.MaxChunk)
+                while ((await core.WriteAsync(ForgetFreed, stop)).Value == Draft.MaxChunk)
                 {
                 }
-                while ((await core.WriteAsync(RemovedNames.ForgetOldest, stop)).Value == RegistryCore.MaxChunk)
+                while ((await core.WriteAsync(RemovedNames.ForgetOldest, stop)).Value == Draft.MaxChunk)
                 {
                 }
                 while ((await core.WriteAsync(ForgetGone, stop)).Value == MaxForgotten)
@@ -39,7 +40,7 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
     /// <summary>Frees the reservations and registrations of removed nodes and networks: too many for one transaction.</summary>
     public static async Task FreeOrphansAsync(RegistryCore core, CancellationToken cancel)
     {
-        while ((await core.WriteAsync(FreeOrphans, cancel)).Value == RegistryCore.MaxChunk)
+        while ((await core.WriteAsync(FreeOrphans, cancel)).Value == Draft.MaxChunk)
         {
         }
     }
@@ -48,10 +49,10 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
     {
         var orphans = draft.Snapshot.Reservations.Values
             .Where(one => !draft.Snapshot.Nodes.ContainsKey(one.NodeId) || !draft.Snapshot.Networks.ContainsKey(one.NetworkId))
-            .Take(RegistryCore.MaxChunk).ToList();
+            .Take(Draft.MaxChunk).ToList();
         orphans.ForEach(draft.Unreserve);
         var instances = draft.Snapshot.Registrations.Values.Where(one => !draft.Snapshot.Nodes.ContainsKey(one.NodeId))
-            .Take(RegistryCore.MaxChunk - orphans.Count).ToList();
+            .Take(Draft.MaxChunk - orphans.Count).ToList();
         instances.ForEach(one => draft.Release(Kinds.Registration.Key(one.Id)));
         return orphans.Count + instances.Count;
     }
@@ -79,7 +80,7 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
                     || Math.Abs(draft.NowUnixMs - entry.FreedAtUnixMs) < core.Options.Quarantine.TotalMilliseconds)
                     continue;
                 draft.Forget(networkId, address, entry);
-                if (++forgotten == RegistryCore.MaxChunk)
+                if (++forgotten == Draft.MaxChunk)
                     return forgotten;
             }
         }

@@ -37,7 +37,7 @@ internal static class RemovedNames
     public static int ForgetOldest(Draft draft)
     {
         var keys = draft.State.RemovedNameKeys;
-        var oldest = keys.OrderBy(key => draft.State.Key(key).Mod).Take(Math.Min(keys.Count - Kept, RegistryCore.MaxChunk)).ToList();
+        var oldest = keys.OrderBy(key => draft.State.Key(key).Mod).Take(Math.Min(keys.Count - Kept, Draft.MaxChunk)).ToList();
         foreach (var key in oldest)
         {
             draft.GuardUnchanged(key);

@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;

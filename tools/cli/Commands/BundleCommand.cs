@@ -50,7 +50,7 @@ internal static class BundleCommand
 
     private static async Task<int> WriteAsync(Shell shell, ParseResult parsed, string path, string state, CancellationToken cancellation)
     {
-        using var node = await NodeView.OpenAsync(shell, parsed, state, cancellation);
+        using var node = await NodeView.OpenAsync(parsed.GetValue(shell.Socket)!, state, cancellation);
         var now = TimeProvider.System.GetUtcNow();
         var snapshot = node is null ? null : new RedactedSnapshot(node.Snapshot);
         using var bundle = new SupportBundle(path, $"overlaynet-{node?.Name ?? Environment.MachineName}", now, snapshot?.Credentials ?? []);

@@ -117,5 +117,5 @@ internal static class DnsCommands
         return command;
     }
 
-    private static string DefaultType(string name) => Inputs.IsAddress(name, out _) ? "PTR" : "A";
+    private static string DefaultType(string name) => AddressSyntax.TryParse(name, out _) ? "PTR" : "A";
 }

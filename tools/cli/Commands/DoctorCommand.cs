@@ -90,7 +90,7 @@ internal static class DoctorCommand
         Shell shell, ParseResult parsed, string state, bool fix, IReadOnlyCollection<string> only, Action<Finding>? tell,
         Action<int, int>? progress, CancellationToken cancellation)
     {
-        NodeReading? Again() => NodeReading.TakeAsync(shell, parsed, state, cancellation).GetAwaiter().GetResult();
+        NodeReading? Again() => ReadAsync(shell, parsed, state, cancellation).GetAwaiter().GetResult();
         using var first = await TakeSteadyAsync(shell, parsed, state, cancellation);
         if (first is null)
             return await QuickAsync(shell, parsed, state, cancellation);
@@ -129,7 +129,7 @@ internal static class DoctorCommand
         var (begun, wasDead) = (TimeProvider.System.GetTimestamp(), false);
         while (true)
         {
-            var reading = await NodeReading.TakeAsync(shell, parsed, state, cancellation);
+            var reading = await ReadAsync(shell, parsed, state, cancellation);
             var passes = reading?.Node.Condition switch
             {
                 DaemonCondition.Dead => !wasDead,
@@ -203,4 +203,7 @@ internal static class DoctorCommand
         output.WriteLine(
             $"node {report.Node}: {Text.Count(report.Checked.Count, "check")}, {FindingsView.Totals(report.Findings)}");
     }
+
+    private static Task<NodeReading?> ReadAsync(Shell shell, ParseResult parsed, string state, CancellationToken cancellation) =>
+        NodeReading.TakeAsync(parsed.GetValue(shell.Socket)!, () => shell.Connect(parsed), state, cancellation);
 }

@@ -23,7 +23,7 @@ internal static class ProbeAgentCommand
             var output = parsed.InvocationConfiguration.Output;
             var request = Parse(Console.ReadLine()) ?? throw new CommandFailure(ExitCodes.BadInput,
                 "standard input does not have a probe request", "run 'overlaynet doctor' or 'overlaynet trace' instead");
-            using var node = await NodeView.OpenAsync(shell, parsed, parsed.GetValue(state)!, cancellation)
+            using var node = await NodeView.OpenAsync(parsed.GetValue(shell.Socket)!, parsed.GetValue(state)!, cancellation)
                 ?? throw new CommandFailure(ExitCodes.Failed, "this node is not a member of a cluster", "join a cluster first");
             using var observer = request.Watch is { } watch ? new ProbeObserver(node, watch) : null;
             output.WriteLine("watching");

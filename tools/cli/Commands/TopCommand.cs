@@ -68,7 +68,7 @@ internal static class TopCommand
     private static async Task<(TopMoment Moment, RegistrySnapshot Snapshot)> LookAsync(Shell shell, ParseResult parsed, string state,
         TimeSpan at, CancellationToken cancellation)
     {
-        using var node = await NodeView.OpenAsync(shell, parsed, state, cancellation)
+        using var node = await NodeView.OpenAsync(parsed.GetValue(shell.Socket)!, state, cancellation)
             ?? throw new CommandFailure(ExitCodes.Failed, "this node is not a member of a cluster", "join a cluster first");
         if (node.Condition != DaemonCondition.Running)
             throw new CommandFailure(ExitCodes.Failed, $"cannot read statistics because the daemon is not responding: {node.Why}",

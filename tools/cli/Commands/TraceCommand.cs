@@ -52,7 +52,7 @@ internal static class TraceCommand
         command.SetAction(async (parsed, cancellation) =>
         {
             var target = TraceTarget.Parse(parsed.GetValue(to)!);
-            using var node = await NodeView.OpenAsync(shell, parsed, parsed.GetValue(state)!, cancellation)
+            using var node = await NodeView.OpenAsync(parsed.GetValue(shell.Socket)!, parsed.GetValue(state)!, cancellation)
                 ?? throw new CommandFailure(ExitCodes.Failed,
                     "this node is not a member of a cluster",
                     "join a cluster first, or give the daemon's state directory with --state");

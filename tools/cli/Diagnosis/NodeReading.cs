@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Diagnostics;
 using System.Globalization;
 using OverlayNet.Contracts;
@@ -7,7 +6,6 @@ using OverlayNet.Tools.Diagnosis.Checks;
 using OverlayNet.Tools.Diagnosis.Probing;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
-using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Diagnosis;
 
@@ -27,11 +25,11 @@ internal sealed class NodeReading : IDisposable
     public bool IsRunning => Node.Condition == DaemonCondition.Running;
 
     /// <returns>Null when neither daemon nor disk knows a cluster.</returns>
-    public static async Task<NodeReading?> TakeAsync(Shell shell, ParseResult parsed, string state, CancellationToken cancellation)
+    public static async Task<NodeReading?> TakeAsync(string socket, Func<ApiClient> connect, string state, CancellationToken cancellation)
     {
-        if (await NodeView.OpenAsync(shell, parsed, state, cancellation) is not { } node)
+        if (await NodeView.OpenAsync(socket, state, cancellation) is not { } node)
             return null;
-        var api = shell.Connect(parsed);
+        var api = connect();
         try
         {
             IReadOnlyList<string>? upstreams = null;

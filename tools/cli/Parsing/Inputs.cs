@@ -45,7 +45,7 @@ internal static class Inputs
         var option = Text(name, description, "ADDRESS");
         option.Validators.Add(result => Each(result, value =>
         {
-            if (!IsAddress(value, out var address) || (family is { } wanted && address.AddressFamily != wanted))
+            if (!AddressSyntax.TryParse(value, out var address) || (family is { } wanted && address.AddressFamily != wanted))
                 result.AddError(Complaint($"{name} '{value}' is not an {FamilyName(family)} address",
                     $"give an address such as {(family == AddressFamily.InterNetworkV6 ? "fd00:10::5" : "10.10.0.5")}"));
         }));
@@ -123,22 +123,11 @@ internal static class Inputs
         return option;
     }
 
-    /// <summary>Strict: the runtime's parser also takes the historic short forms (10.1 for 10.0.0.1).</summary>
-    internal static bool IsAddress(string value, out IPAddress address)
-    {
-        address = IPAddress.None;
-        if (value.StartsWith('[') || (!value.Contains(':') && value.Count(c => c == '.') != 3)
-            || !IPAddress.TryParse(value, out var parsed))
-            return false;
-        address = parsed;
-        return true;
-    }
-
     private static void CheckPrefix(OptionResult result, string name, string value, AddressFamily? family)
     {
         var slash = value.LastIndexOf('/');
         if (slash < 0
-            || !IsAddress(value[..slash], out var address)
+            || !AddressSyntax.TryParse(value[..slash], out var address)
             || !IsNumber(value[(slash + 1)..], 0, address.AddressFamily == AddressFamily.InterNetwork ? 32 : 128, out var length)
             || (family is { } wanted && wanted != address.AddressFamily))
         {

@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Health;
+using OverlayNet.Daemon.Registry;
 using OverlayNet.UnitTests.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Daemon.Health;

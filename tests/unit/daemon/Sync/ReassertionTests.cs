@@ -388,7 +388,7 @@ public sealed class ReassertionTests : IAsyncLifetime
     {
         await RestoreAsync();
 
-        await _restored.Reports.NoteAfterRollbackAsync(RegistryFixture.Node(1).Id, ReportedObjects.Conflict("n1", "lost", "none"), default);
+        await _restored.Reports.NoteAfterRollbackAsync(RegistryFixture.Node(1).Id, RestoreConflicts.Of("n1", "lost", "none"), default);
 
         Assert.Empty(Conflicts);
     }
@@ -398,7 +398,7 @@ public sealed class ReassertionTests : IAsyncLifetime
     {
         await RestoreAsync();
         var container = await _live.EndpointAsync("c", node: 2);
-        await _restored.Reports.NoteAsync(container.NodeId, ReportedObjects.Conflict("n2", "notice", "none"), default);
+        await _restored.Reports.NoteAsync(container.NodeId, RestoreConflicts.Of("n2", "notice", "none"), default);
         await _restored.Reports.NoteAsync(container.NodeId, ReportedEndpoints.Disconnected(Now, container, "reason"), default);
         await _restored.Reports.UpdateConflictsAsync(default);
         Assert.Equal(2, Conflicts.Count());

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
@@ -6,7 +5,6 @@ using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Offline;
 using OverlayNet.Tools.Output;
-using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Diagnosis.Readings;
 
@@ -75,9 +73,8 @@ internal sealed class NodeView : IDisposable
             network => Snapshot.Endpoints.Any(endpoint => endpoint.NetworkId == network.Id && endpoint.NodeId == NodeId));
 
     /// <returns>Null when neither daemon nor disk knows a cluster.</returns>
-    public static async Task<NodeView?> OpenAsync(Shell shell, ParseResult parsed, string state, CancellationToken cancellation)
+    public static async Task<NodeView?> OpenAsync(string socket, string state, CancellationToken cancellation)
     {
-        var socket = parsed.GetValue(shell.Socket)!;
         var pid = ListenerOf(socket);
         string why;
         if (pid is { } stopped && IsStopped(stopped))

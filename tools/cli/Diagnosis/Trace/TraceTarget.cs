@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Output;
-using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Diagnosis.Trace;
 
@@ -18,7 +17,7 @@ internal sealed record TraceTarget(string Name, IPAddress? Address, int Port)
     {
         var (name, port) = PortSyntax.SplitHost(text, out var problem) ?? throw Wrong(text, problem);
         // An IPv6 address needs brackets before a port.
-        if (Inputs.IsAddress(name, out var address) && (port == 0 || !name.Contains(':') || text[0] == '['))
+        if (AddressSyntax.TryParse(name, out var address) && (port == 0 || !name.Contains(':') || text[0] == '['))
             return new TraceTarget(name, address.Unmapped(), port);
         // 253 octets are what fits a message (RFC 1035 section 2.3.4).
         if (name.Length is 0 or > 253 || name.Split('.').Any(label => label.Length > 63)

@@ -2,7 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Daemon.Sync;
+namespace OverlayNet.Daemon.Discovery;
 
 /// <summary>
 /// Remembers, across restarts, that this manager's copy of the registry had changes which a rollback lost. Its etcd member may have them

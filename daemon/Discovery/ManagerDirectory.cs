@@ -4,8 +4,9 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel.Loops;
 
-namespace OverlayNet.Daemon.Sync;
+namespace OverlayNet.Daemon.Discovery;
 
 /// <summary>
 /// Knows where the managers are: from the registry, from the <see cref="AddressBook"/>, and, while none of those answers, from other
@@ -74,7 +75,7 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
         using var probe = new NodeProbe(identity);
         using var timer = new PeriodicTimer(Period, time);
         var probedAt = time.GetTimestamp();
-        while (await RegistryCore.TickAsync(timer, stop))
+        while (await timer.TickAsync(stop))
         {
             var connected = isConnected();
             if (connected)

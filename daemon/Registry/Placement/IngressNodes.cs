@@ -1,9 +1,8 @@
 using System.Net;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Daemon.Planners;
+namespace OverlayNet.Daemon.Registry;
 
 /// <summary>
 /// What a node is to the others when it hands them connections from outside: addresses and a MAC that are the same in all networks and

@@ -4,7 +4,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 
-namespace OverlayNet.Daemon.Sync;
+namespace OverlayNet.Daemon.Discovery;
 
 /// <summary>The managers and some other nodes, as host:port (<c>identity/managers.json</c>). It outlives a lost snapshot.</summary>
 internal sealed record AddressBook

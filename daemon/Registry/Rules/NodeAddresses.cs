@@ -1,7 +1,7 @@
 using System.Net;
-using OverlayNet.Daemon.Registry;
+using OverlayNet.Contracts;
 
-namespace OverlayNet.Daemon.Machine;
+namespace OverlayNet.Daemon.Registry;
 
 /// <summary>The address that other nodes use, and behind a 1:1 NAT the one that the host has.</summary>
 /// <param name="Local">Null: the host has <paramref name="Address"/> itself.</param>
@@ -13,7 +13,7 @@ internal readonly record struct NodeAddresses(IPAddress Address, IPAddress? Loca
     {
         if (advertised is null || advertised.Equals(own))
             return new(own, null);
-        NodeIdentityClaims.CheckReachable(advertised);
+        CheckReachable(advertised);
         return CanStandFor(own, advertised) ? new(advertised, own)
             : throw Refuse.Invalid("invalid-address", "advertiseAddress", advertised.ToString(),
                 $"a NAT cannot translate this address to the host's address {own}",
@@ -22,4 +22,15 @@ internal readonly record struct NodeAddresses(IPAddress Address, IPAddress? Loca
 
     public static bool CanStandFor(IPAddress own, IPAddress advertised) =>
         advertised.AddressFamily == own.AddressFamily && !IPAddress.IsLoopback(advertised) && !advertised.IsIPv6LinkLocal;
+
+    public static void CheckReachable(IPAddress address)
+    {
+        if (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any) || address.Equals(IPAddress.Broadcast)
+            || IsMulticast(address))
+            throw Refuse.Invalid("invalid-address", "address", address.ToString(), "other nodes cannot reach this address",
+                "give this host's address on the network that connects the nodes");
+    }
+
+    private static bool IsMulticast(IPAddress address) =>
+        address.IsIPv6Multicast || (Prefixes.Bits(address) == 32 && address.GetAddressBytes()[0] is >= 224 and < 240);
 }

@@ -4,7 +4,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Security;
 
-namespace OverlayNet.Daemon.Sync;
+namespace OverlayNet.Daemon.Discovery;
 
 /// <summary>What was found at an address.</summary>
 /// <param name="View">Null: no node that trusts this one answered.</param>

@@ -1,8 +1,7 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Registry;
 using OverlayNet.Vip.Health;
 
-namespace OverlayNet.Daemon.Health;
+namespace OverlayNet.Daemon.Registry;
 
 /// <summary>Who checks an external backend, which has no node of its own, and what their words come to. Pure.</summary>
 internal static class ExternalProbers
@@ -20,7 +19,7 @@ internal static class ExternalProbers
         var ready = snapshot.DataNodes.Where(node => node.State == NodeState.Ready
             && (server.Address4 is not null || !node.LacksIPv6())).ToList();
         var isPublished = snapshot.Services.TryGetValue(server.ServiceId ?? "", out var service)
-            && Planners.LocalNetworks.IsPublished(snapshot, service);
+            && LocalNetworks.IsPublished(snapshot, service);
         var clients = ready.FindAll(node => isPublished || snapshot.NodeEndpoint(node.Id, server.Endpoint.NetworkId) is not null);
         var isUpgraded = NewCapabilities.OlderNode(snapshot, HealthSummary.Feature) is null;
         // All clients of a floating VIP depend on its holder's path, so its likely holders come first.

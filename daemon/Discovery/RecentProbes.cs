@@ -1,4 +1,4 @@
-namespace OverlayNet.Daemon.Sync;
+namespace OverlayNet.Daemon.Discovery;
 
 /// <summary>The last answer from each address, kept for a few rounds, so that one timeout does not make a manager look lost.</summary>
 internal sealed class RecentProbes(TimeProvider time)

@@ -18,7 +18,7 @@ internal static class NodeAddressClashes
     public static Node? In(Snapshot snapshot, Network network) => In(snapshot, network.Subnet4) ?? In(snapshot, network.Subnet6);
 
     /// <returns>A node that has one of the floating addresses as its own; null: none.</returns>
-    public static Node? At(Snapshot snapshot, FloatingVip vip) => VipAddressClaims.AddressesOf(vip)
+    public static Node? At(Snapshot snapshot, FloatingVip vip) => FloatingVipRules.AddressesOf(vip)
         .Select(address => In(snapshot, new IPNetwork(address, Prefixes.Bits(address)))).FirstOrDefault(node => node is not null);
 
     public static IEnumerable<RestoreConflict> Of(Snapshot snapshot) => Enumerable.Concat(
@@ -26,14 +26,14 @@ internal static class NodeAddressClashes
         let node = In(snapshot, network)
         where node is not null
         orderby network.Name
-        select ReportedObjects.Conflict(network.Name,
+        select RestoreConflicts.Of(network.Name,
             $"the subnet of network {network.Name} contains the address of node {node.Name}, so hosts get no route to the network",
             $"remove its services, then use 'overlaynet network rm {network.Name}', and create it with another subnet if it is needed"),
         from vip in snapshot.Vips.Values
         let node = At(snapshot, vip)
         where node is not null
         orderby vip.Name
-        select ReportedObjects.Conflict(vip.Name, $"floating VIP {vip.Name} has the address of node {node.Name}, so no node holds it",
+        select RestoreConflicts.Of(vip.Name, $"floating VIP {vip.Name} has the address of node {node.Name}, so no node holds it",
             $"give it another address with 'overlaynet vip update', or use 'overlaynet vip rm {vip.Name}'"));
 
     private static Node? In(Snapshot snapshot, IPNetwork? prefix) => prefix is null ? null : Cache.GetOrCreateValue(snapshot.Nodes)

@@ -1,9 +1,8 @@
 using System.Net;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Daemon.Planners;
+namespace OverlayNet.Daemon.Registry;
 
 /// <summary>Which networks a node builds.</summary>
 public static class LocalNetworks
