@@ -42,12 +42,12 @@ public sealed class OtherRelease : IDisposable
 
     private void Build()
     {
-        var sources = Path.Combine(_directory, "daemon", "Contracts");
+        var sources = Path.Combine(_directory, "contracts");
         Directory.CreateDirectory(sources);
         foreach (var file in new[] { "Directory.Build.props", "Directory.Packages.props" })
             File.Copy(Path.Combine(Tree.Root, file), Path.Combine(_directory, file));
         var news = 0;
-        var contracts = Path.Combine(Tree.Root, "daemon", "Contracts");
+        var contracts = Path.Combine(Tree.Root, "contracts");
         foreach (var file in Directory.EnumerateFiles(contracts, "*", SearchOption.AllDirectories)
             .Where(file => Path.GetRelativePath(contracts, file).Split('/')[0] is not ("bin" or "obj")))
         {
@@ -64,7 +64,7 @@ public sealed class OtherRelease : IDisposable
             File.WriteAllText(Path.Combine(sources, Path.GetFileName(file)), text);
         }
         if (news != WithNews.Length)
-            throw new InvalidOperationException($"{news} of {WithNews.Length} messages have been found in daemon/Contracts");
+            throw new InvalidOperationException($"{news} of {WithNews.Length} messages have been found in contracts/");
         // The identity that the other assemblies ask for stays.
         Commands.Run(TimeSpan.FromMinutes(8), "dotnet", "build", Path.Combine(sources, "OverlayNet.Contracts.csproj"), "-c", "Release",
             "-o", Path.Combine(_directory, "built"), "-v", "quiet", "-nologo",

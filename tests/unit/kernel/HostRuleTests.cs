@@ -13,7 +13,7 @@ public sealed class HostRuleTests
     [InlineData(@"File\.(Write|Append)All|File\.(Create|CreateText|OpenWrite)\(", "use WholeFile or FileOps", "kernel/Sysctl.cs")]
     [InlineData(@"FileMode\.(Create|OpenOrCreate|Append)(?![^;]*(UnixCreateMode|Private|, mode))", "set UnixCreateMode", "")]
     public void Only_one_file_calls_it_directly(string pattern, string remedy, string allowed) => Assert.Empty(
-        from project in (string[])["daemon", "dns", "kernel", "overlay", "tools", "vip"]
+        from project in (string[])["contracts", "daemon", "dns", "kernel", "overlay", "tools", "vip"]
         from file in Directory.EnumerateFiles(Path.Combine(Tree.Root, project), "*.cs", SearchOption.AllDirectories)
         let name = Path.GetRelativePath(Tree.Root, file)
         where name != allowed && !name.Contains("/obj/", StringComparison.Ordinal) && Regex.IsMatch(File.ReadAllText(file), pattern)

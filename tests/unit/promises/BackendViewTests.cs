@@ -27,7 +27,7 @@ public sealed class BackendViewTests
     [Fact]
     public void Only_the_view_and_the_registry_read_the_stored_fields_of_backends()
     {
-        var readers = new[] { typeof(Snapshot).Assembly, typeof(CommandLine).Assembly }.SelectMany(assembly => assembly.GetTypes())
+        var readers = ProgramAssemblies.All.SelectMany(assembly => assembly.GetTypes())
             .Where(ReadsRawField).Select(Outermost).Distinct().ToList();
 
         Assert.Contains(typeof(HealthRegistry), readers);

@@ -26,8 +26,7 @@ internal static class MessagePromises
 
     public static void List(PromiseList list)
     {
-        var contexts = new[] { typeof(Node).Assembly, typeof(ApiRoute).Assembly, typeof(CommandLine).Assembly }.SelectMany(
-            assembly => assembly.GetTypes())
+        var contexts = ProgramAssemblies.All.Prepend(typeof(Node).Assembly).SelectMany(assembly => assembly.GetTypes())
             .Where(type => type.IsSubclassOf(typeof(JsonSerializerContext)) && !Neighbours.Contains(type));
         foreach (var context in contexts)
         {

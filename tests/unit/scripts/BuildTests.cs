@@ -10,7 +10,8 @@ public sealed class BuildTests : IDisposable
     private static readonly string[] Inputs =
     [
         "Directory.Build.props", ".editorconfig", "tools/native.proj", "kernel/A.cs", "overlay/A.cs", "vip/A.cs", "dns/A.cs",
-        "daemon/Registry/etcd.proto", "daemon/Ui/page/index.html", "tools/cli/A.cs", "tools/cni-plugin/A.cs",
+        "contracts/A.cs", "daemon/Manager/etcd.proto", "daemon/Ui/page/index.html", "tools/Library.props", "tools/cli/A.cs",
+        "tools/client/A.cs", "tools/capture/A.cs", "tools/diagnosis/A.cs", "tools/import/A.cs", "tools/cni-plugin/A.cs",
     ];
 
     private readonly ScriptTree _tree = new("tools/build", "tools/lib/dotnet.sh");

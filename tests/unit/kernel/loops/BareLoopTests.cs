@@ -10,7 +10,7 @@ namespace OverlayNet.UnitTests.Kernel.Loops;
 /// </summary>
 public sealed partial class BareLoopTests
 {
-    private static readonly string[] Projects = ["kernel", "overlay", "vip", "dns", "daemon"];
+    private static readonly string[] Projects = ["kernel", "overlay", "vip", "dns", "contracts", "daemon"];
 
     // The supervisor itself, and a thread that is joined and hands its exception on.
     private static readonly string[] Others = ["kernel/Loops/Supervisor.cs", "kernel/Namespaces/NetworkNamespace.cs"];

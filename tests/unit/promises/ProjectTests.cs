@@ -1,0 +1,29 @@
+using System.Xml.Linq;
+using OverlayNet.TestHarness;
+
+namespace OverlayNet.UnitTests.Promises;
+
+/// <summary>The project references are the architecture (docs/internals/architecture.md): the compiler rejects any other use.</summary>
+public sealed class ProjectTests
+{
+    [Theory]
+    [InlineData("daemon/State", "contracts kernel overlay vip")]
+    [InlineData("daemon/Manager", "contracts daemon/Common daemon/State dns kernel overlay vip")]
+    [InlineData("daemon/Node", "contracts daemon/Common daemon/State dns kernel overlay vip")]
+    [InlineData("daemon/Integrations", "contracts daemon/Common daemon/Node daemon/State dns kernel overlay vip")]
+    [InlineData("tools/cli", "contracts dns kernel tools/capture tools/client tools/diagnosis tools/import vip")]
+    [InlineData("overlay", "kernel")]
+    [InlineData("vip", "kernel")]
+    [InlineData("dns", "kernel")]
+    public void A_project_can_use_only_these(string project, string usable) =>
+        Assert.Equal(usable, string.Join(' ', References(project).Distinct().Order(StringComparer.Ordinal)));
+
+    /// <summary>Direct and indirect ones, by their folders.</summary>
+    private static IEnumerable<string> References(string project) =>
+        from element in XDocument.Load(Directory.GetFiles(Path.Combine(Tree.Root, project), "*.csproj").Single()).Descendants()
+        where element.Name == "ProjectReference"
+        let file = Path.GetFullPath((string)element.Attribute("Include")!, Path.Combine(Tree.Root, project))
+        let folder = Path.GetRelativePath(Tree.Root, Path.GetDirectoryName(file)!)
+        from reference in References(folder).Prepend(folder)
+        select reference;
+}
