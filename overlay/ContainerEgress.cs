@@ -40,7 +40,7 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
     private static readonly AddressFamily[] Families = [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6];
 
     /// <summary>Of the default routes that we have added to the main table.</summary>
-    internal List<IPAddress> OwnGateways => [.. Families.SelectMany(family => Defaults(family, RouteTable.Main))
+    internal List<IPAddress> OwnGateways => [.. Families.SelectMany(family => Defaults(family, Route.MainTable))
         .Where(route => route.Metric == Metric).Select(route => route.Gateway).OfType<IPAddress>()];
 
     /// <summary>Of the links from which <see cref="MoveTo"/> has taken the default route.</summary>
@@ -83,7 +83,7 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
         {
             var family = address.AddressFamily;
             // A container that has chosen another router on this network, such as a VPN gateway, keeps using it.
-            var chosen = Defaults(family, RouteTable.Main).MinBy(route => route.Metric ?? 0);
+            var chosen = Defaults(family, Route.MainTable).MinBy(route => route.Metric ?? 0);
             var wanted = DefaultRoute(link, chosen?.Interface == link ? chosen.Gateway ?? gateway : gateway, TableOf(link));
             if (!Defaults(family, wanted.Table).Any(route => Equals(route.Gateway, wanted.Gateway)))
                 yield return RouteRoutes.Replacing(wanted);
@@ -96,14 +96,14 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
     /// <inheritdoc cref="Missing"/>
     internal IEnumerable<RouteRequest> DefaultRoutes(int link, IReadOnlyList<Uplink> uplinks)
     {
-        foreach (var family in Families.Where(family => !Defaults(family, RouteTable.Main).Any()))
+        foreach (var family in Families.Where(family => !Defaults(family, Route.MainTable).Any()))
         {
             var own = uplinks.Where(uplink => uplink.Address.AddressFamily == family)
-                .Select(uplink => DefaultRoute(link, uplink.Gateway, RouteTable.Main));
+                .Select(uplink => DefaultRoute(link, uplink.Gateway, Route.MainTable));
             var first = rules.Where(rule => rule.Family == family && rule is { Protocol: Protocol, Priority: FallbackPriority })
                 .SelectMany(rule => rule.Table == TableOf(link) ? own : Defaults(family, rule.Table)).Concat(own).FirstOrDefault();
             if (first?.Gateway is { } gateway)
-                yield return RouteRoutes.Replacing(DefaultRoute(first.Interface, gateway, RouteTable.Main) with { Metric = Metric });
+                yield return RouteRoutes.Replacing(DefaultRoute(first.Interface, gateway, Route.MainTable) with { Metric = Metric });
         }
     }
 
@@ -132,7 +132,7 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
             if (rule.Priority != SpecificPriority || !kept.Any(other => other.Family == rule.Family))
                 yield return RouteRules.Deleting(rule);
         }
-        foreach (var defaults in Families.Select(family => Defaults(family, RouteTable.Main).ToList()))
+        foreach (var defaults in Families.Select(family => Defaults(family, Route.MainTable).ToList()))
         {
             if (defaults.Find(route => route.Metric == Metric) is { } own
                 && defaults.Exists(route => (route.Metric ?? 0) < Metric && !WasDisplaced(route)))
@@ -145,7 +145,7 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
     /// <param name="addresses">The container's.</param>
     internal List<RouteRequest> MoveTo(IPAddress gateway, IReadOnlyCollection<IPAddress> displaced, IReadOnlyList<LinkAddress> addresses)
     {
-        var defaults = Defaults(gateway.AddressFamily, RouteTable.Main).ToList();
+        var defaults = Defaults(gateway.AddressFamily, Route.MainTable).ToList();
         var others = defaults.FindAll(route => !gateway.Equals(route.Gateway));
         if (others.Count == 0 || !others.TrueForAll(route => displaced.Contains(route.Gateway)) || Facing(gateway) is not { } target)
             return [];
@@ -157,7 +157,7 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
             var mark = DefaultRoute(route.Interface, route.Gateway!, TableOf(route.Interface)) with { Metric = Metric };
             requests.AddRange([RouteRoutes.Replacing(mark), RouteRoutes.Deleting(route)]);
         }
-        requests.Add(RouteRoutes.Replacing(DefaultRoute(target.Interface, gateway, RouteTable.Main) with { Metric = Metric }));
+        requests.Add(RouteRoutes.Replacing(DefaultRoute(target.Interface, gateway, Route.MainTable) with { Metric = Metric }));
         return requests;
 
         LinkAddress? Facing(IPAddress router) =>
@@ -190,7 +190,7 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
         var source = SourceRule(link, address);
         return
         [
-            source with { Priority = SpecificPriority, Source = null, Table = RouteTable.Main, SuppressPrefixLength = 0 },
+            source with { Priority = SpecificPriority, Source = null, Table = Route.MainTable, SuppressPrefixLength = 0 },
             source,
             source with { Priority = FallbackPriority, Source = null },
         ];
@@ -198,7 +198,7 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
 
     /// <summary>Not those of tunnels and bridges that the container runs itself: their hosts reach all its addresses directly.</summary>
     private IEnumerable<IPNetwork> OtherSubnets(int link, IPAddress address) => routes
-        .Where(route => route is { Table: RouteTable.Main, Type: RouteType.Unicast, Gateway: null, Destination.PrefixLength: > 0 }
+        .Where(route => route is { Table: Route.MainTable, Type: RouteType.Unicast, Gateway: null, Destination.PrefixLength: > 0 }
             && route.Interface != link && route.Destination.BaseAddress is { IsIPv6LinkLocal: false } subnet
             && subnet.AddressFamily == address.AddressFamily && !route.Destination.Contains(address)
             && links.Value.Exists(other => other.Index == route.Interface && other.Kind is "veth" or "macvlan" or "ipvlan"))
@@ -208,7 +208,7 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
     private IEnumerable<IPNetwork> SharedPeerRanges(int link, IPAddress address) =>
         from range in PeerLink.Ranges
         where range.BaseAddress.AddressFamily == address.AddressFamily
-        let users = routes.Where(route => route.Table == RouteTable.Main && range.Contains(route.Destination.BaseAddress))
+        let users = routes.Where(route => route.Table == Route.MainTable && range.Contains(route.Destination.BaseAddress))
             .Select(route => route.Interface).ToHashSet()
         where users.Count > 1 && users.Contains(link)
         select range;

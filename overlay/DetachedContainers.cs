@@ -45,7 +45,7 @@ internal static class DetachedContainers
     }
 
     private static IEnumerable<string> Candidates() => NamedDirectories.Where(Directory.Exists).SelectMany(Directory.EnumerateFiles)
-        .Concat(Directory.EnumerateDirectories("/proc").Where(path => char.IsAsciiDigit(path[^1])).Select(path => $"{path}/ns/net"));
+        .Concat(ProcessTable.Ids().Select(ProcessTable.NetnsPath));
 
     /// <param name="isLast">The container is on no other network, so its DNS redirects go too.</param>
     private static void RemoveTables(NetworkNamespace container, int vni, bool isLast)

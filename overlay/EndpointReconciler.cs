@@ -131,7 +131,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         var present = egress.Routes;
         // Only where the runtime has configured the family.
         var families = Families(endpoint).FindAll(family => present.Any(route =>
-            route is { Gateway: null, Table: RouteTable.Main } && route.Interface == link && route.Destination == family.Subnet));
+            route is { Gateway: null, Table: Route.MainTable } && route.Interface == link && route.Destination == family.Subnet));
         var uplinks = Uplinks(families);
         List<RouteRequest> requests =
         [

@@ -5,16 +5,13 @@ namespace OverlayNet.Overlay;
 /// <summary>Compares routes as wanted with those of one table.</summary>
 internal static class RouteTable
 {
-    /// <summary>RT_TABLE_MAIN.</summary>
-    internal const uint Main = 254;
-
     /// <summary>RTPROT_KERNEL. systemd-networkd deletes all other routes and rules that it does not know, whenever it starts.</summary>
     internal const byte ByKernel = 2;
     private const byte ByAdministrator = 4;
 
     /// <summary>What to send; unicast routes made by us on <paramref name="ours"/> that are not wanted go.</summary>
     internal static List<RouteRequest> Difference(IReadOnlyList<Route> wanted, IReadOnlyList<Route> actual, IReadOnlyCollection<int> ours,
-        uint table = Main)
+        uint table = Route.MainTable)
     {
         List<RouteRequest> requests = [];
         var destinations = wanted.Select(route => route.Destination).ToHashSet();

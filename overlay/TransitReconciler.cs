@@ -12,8 +12,6 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
 {
     internal const string InsideName = "up0";
 
-    private const uint LocalTable = 255;
-
     // The loopback interface's own route has 0; two routes of one prefix need two metrics.
     private const uint BehindLoopback = 10;
 
@@ -90,12 +88,12 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         {
             Destination = IPNetwork.Parse("::1/128"),
             Interface = outside.Index,
-            Table = LocalTable,
+            Table = Route.LocalTable,
             Type = RouteType.Local,
             Metric = BehindLoopback + (uint)outside.Index,
         };
         if (CarriesIPv6 && !new RouteRoutes(hostSocket).Dump(outside.Index)
-            .Any(route => route.Table == LocalTable && route.Interface == back.Interface && route.Destination == back.Destination))
+            .Any(route => route.Table == Route.LocalTable && route.Interface == back.Interface && route.Destination == back.Destination))
             account.Send(network.Name, hostSocket, [RouteRoutes.Adding(back)]);
     }
 

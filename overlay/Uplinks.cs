@@ -14,15 +14,13 @@ internal sealed record Uplink(AddressFamily Family, int Index, List<string> Name
 /// <summary>Finds the uplinks of a host that has more than one.</summary>
 internal static class Uplinks
 {
-    private const uint LocalTable = 255;
-
     /// <summary>The rules of the form <c>from PREFIX lookup TABLE</c>.</summary>
     internal static List<RoutingRule> SourceRules(IEnumerable<RoutingRule> rules) =>
     [
         .. rules.Where(rule => rule is
         {
             Action: RuleAction.ToTable, Source.PrefixLength: > 0, Destination: null or { PrefixLength: 0 }, Mark: null,
-            IncomingInterface: null or "lo", Table: not (RouteTable.Main or LocalTable),
+            IncomingInterface: null or "lo", Table: not (Route.MainTable or Route.LocalTable),
         }).OrderBy(rule => rule.Priority),
     ];
 
@@ -33,8 +31,8 @@ internal static class Uplinks
         var links = new Lazy<List<Link>>(() => new RouteLinks(socket).Dump());
         return
         [
-            .. from route in routes.OrderBy(route => route.Table != RouteTable.Main).ThenBy(route => route.Metric)
-               where route is { Type: RouteType.Unicast, Interface: > 0, Table: not LocalTable }
+            .. from route in routes.OrderBy(route => route.Table != Route.MainTable).ThenBy(route => route.Metric)
+               where route is { Type: RouteType.Unicast, Interface: > 0, Table: not Route.LocalTable }
                group route by route.Destination.BaseAddress.AddressFamily into family
                let byLink = family.GroupBy(route => route.Interface).ToList()
                where byLink.Count > 1

@@ -43,8 +43,6 @@ internal sealed unsafe class AnswerTable
     /// <summary>Bytes of entries that were replaced or removed.</summary>
     public int GarbageBytes { get; private set; }
 
-    public int BlobCapacity => _blobArray.Length;
-
     /// <summary>The entry for a name, or null. Safe beside the writer.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public byte* Find(byte* name, int length, uint hash)

@@ -74,15 +74,6 @@ public sealed class BpfLink : BpfObject
             $"attach BPF program {program.Name} to interface index {interfaceIndex} ({type})");
     }
 
-    /// <summary>Attaches to a netfilter hook of the calling thread's network namespace (Linux 6.4).</summary>
-    /// <param name="family">NFPROTO_IPV4 (2) or NFPROTO_IPV6 (10).</param>
-    /// <param name="hook">NF_INET_PRE_ROUTING (0) to NF_INET_POST_ROUTING (4).</param>
-    /// <param name="priority">Among the hook's chains; not the kernel's first or last.</param>
-    /// <exception cref="KernelException">The kernel refused.</exception>
-    public static BpfLink AttachNetfilter(BpfProgram program, int family, int hook, int priority) =>
-        Create(program, 0, BpfAttachType.Netfilter, 0, $"attach BPF program {program.Name} to netfilter hook {hook}", (uint)family,
-            (uint)hook, (uint)priority);
-
     /// <summary>Attaches to a tracepoint by its name. This does not need tracefs to be mounted.</summary>
     /// <exception cref="KernelException">ENOENT: the kernel has no such tracepoint.</exception>
     public static unsafe BpfLink AttachRawTracepoint(BpfProgram program, string tracepoint)
@@ -111,8 +102,7 @@ public sealed class BpfLink : BpfObject
         BpfSystemCall.Call(BpfSystemCall.Command.LinkDetach, ref request, $"detach BPF link {Name}");
     }
 
-    private static BpfLink Create(BpfProgram program, uint target, BpfAttachType type, uint flags, string what, uint first = 0,
-        uint second = 0, uint third = 0)
+    private static BpfLink Create(BpfProgram program, uint target, BpfAttachType type, uint flags, string what)
     {
         var request = new BpfSystemCall.LinkCreate
         {
@@ -120,9 +110,6 @@ public sealed class BpfLink : BpfObject
             Target = target,
             AttachType = type,
             Flags = flags,
-            First = first,
-            Second = second,
-            Third = third,
         };
         return new BpfLink(BpfSystemCall.Call(BpfSystemCall.Command.LinkCreate, ref request, what), program.Name);
     }

@@ -40,31 +40,6 @@ public static unsafe class Descriptor
     public static bool IsSameRegularFile(string one, string other) =>
         RegularFileLength(one) is not null && RegularFileLength(other) is not null && Libc.Place(one) == Libc.Place(other);
 
-    /// <summary>Paths to the files that the other processes of this one's process group have open for reading only.</summary>
-    public static List<string> ReadByPipeline()
-    {
-        var (group, paths) = (GroupOf("/proc/self"), new List<string>());
-        foreach (var process in Directory.EnumerateDirectories("/proc").Where(path => char.IsAsciiDigit(path[^1])))
-        {
-            try
-            {
-                if (process != FormattableString.Invariant($"/proc/{Environment.ProcessId}") && GroupOf(process) == group)
-                    paths.AddRange(new DirectoryInfo($"{process}/fd").EnumerateFiles().Where(IsReadOnly).Select(link => link.FullName));
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                // It has ended, or is another user's.
-            }
-        }
-        return paths;
-
-        static string GroupOf(string process) => File.ReadAllText($"{process}/stat").Split(')')[^1].Split(' ')[3];
-
-        // The flags are octal, and their lowest two bits are 0 for O_RDONLY.
-        static bool IsReadOnly(FileInfo link) => File.ReadLines(link.FullName.Replace("/fd/", "/fdinfo/", StringComparison.Ordinal))
-            .Any(line => line.StartsWith("flags:", StringComparison.Ordinal) && line[^1] is '0' or '4');
-    }
-
     private static short Poll(int fd, short events, int timeoutMs)
     {
         var request = new Libc.PollFd { Fd = fd, Events = events };

@@ -9,9 +9,6 @@ public sealed class NetlinkException(string what, int errno, string? detail = nu
 
     /// <summary>ENOENT, ESRCH, ENODEV or EADDRNOTAVAIL: there is no such object.</summary>
     public bool NotFound => Errno is Libc.ENOENT or Libc.ESRCH or Libc.ENODEV or Libc.EADDRNOTAVAIL;
-
-    /// <summary>EOPNOTSUPP: this kernel does not have the feature.</summary>
-    public bool NotSupported => Errno == Libc.EOPNOTSUPP;
 }
 
 /// <summary>The kernel dropped multicast messages because this socket was read too slowly (ENOBUFS): the reader must look at everything

@@ -242,20 +242,8 @@ public sealed class NfExpressions
         return End(ref start);
     }
 
-    /// <summary>Uses a named object (a counter: type 1).</summary>
-    public NfExpressions ObjectReference(uint type, string name)
-    {
-        var w = Begin("objref", stackalloc byte[384]);
-        w.U32BigEndian(1, type);
-        w.String(2, name);
-        return End(ref w);
-    }
-
     /// <param name="size">Octets of each number: 2, 4 or 8.</param>
     public NfExpressions HostToNetwork(int source, int register, int length, int size) => ByteOrder(source, register, length, size, 1);
-
-    /// <inheritdoc cref="HostToNetwork"/>
-    public NfExpressions NetworkToHost(int source, int register, int length, int size) => ByteOrder(source, register, length, size, 0);
 
     /// <summary>Adds to, updates in or deletes from a dynamic set.</summary>
     public NfExpressions Dynset(NfDynset operation, string set, int keyRegister, int? dataRegister = null, TimeSpan timeout = default)

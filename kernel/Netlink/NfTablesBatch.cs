@@ -165,14 +165,6 @@ public ref struct NfTablesBatch : IDisposable
         Writer.String(NfTablesType.SetName, set);
     }
 
-    /// <summary>Deletes all elements of a set.</summary>
-    public void FlushSet(NfTable table, string set)
-    {
-        Begin(NfTablesType.DelElement, table, NetlinkFlags.None, "flush", $"set {set} of {table}");
-        Writer.String(NfTablesType.ElementsTable, table.Name);
-        Writer.String(NfTablesType.ElementsSet, set);
-    }
-
     /// <summary>
     /// Adds an element; one with the same key and other data is EEXIST, one with the same data stays. A run of calls for
     /// one set makes few messages.

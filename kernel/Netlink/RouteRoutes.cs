@@ -21,6 +21,9 @@ public enum RouteType : byte
 /// <summary>A route.</summary>
 public sealed record Route
 {
+    /// <summary>RT_TABLE_MAIN and RT_TABLE_LOCAL (linux/rtnetlink.h).</summary>
+    public const uint MainTable = 254, LocalTable = 255;
+
     public required IPNetwork Destination { get; init; }
     public IPAddress? Gateway { get; init; }
 
@@ -31,7 +34,7 @@ public sealed record Route
     public IPAddress? Source { get; init; }
 
     /// <summary>RT_TABLE_*: 254 main, 255 local.</summary>
-    public uint Table { get; init; } = 254;
+    public uint Table { get; init; } = MainTable;
 
     /// <summary>Lower wins. IPv6 has 1024 where none is asked for.</summary>
     public uint? Metric { get; init; }
@@ -51,7 +54,7 @@ public sealed record Route
 
     public override string ToString() =>
         $"{Destination}{(Gateway is null ? "" : $" via {Gateway}")}{(Interface == 0 ? "" : $" on interface index {Interface}")}" +
-        $"{(Table == 254 ? "" : $" table {Table}")}";
+        $"{(Table == MainTable ? "" : $" table {Table}")}";
 }
 
 /// <summary>Routes by rtnetlink (linux/rtnetlink.h), both families.</summary>

@@ -34,7 +34,7 @@ public sealed record RoutingRule
     public uint? MarkMask { get; init; }
 
     /// <summary>RT_TABLE_*: 254 main, 255 local.</summary>
-    public uint Table { get; init; } = 254;
+    public uint Table { get; init; } = Route.MainTable;
     public RuleAction Action { get; init; } = RuleAction.ToTable;
 
     /// <summary>Routes with a prefix of this length or a shorter one are passed over; null: none is.</summary>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 
 namespace OverlayNet.Kernel;
@@ -19,12 +20,8 @@ public static unsafe class ForeignSockets
     public static Dictionary<uint, Holder> Find(IReadOnlySet<uint> inodes)
     {
         var holders = new Dictionary<uint, Holder>();
-        foreach (var process in Directory.EnumerateDirectories("/proc"))
+        foreach (var pid in ProcessTable.Ids().TakeWhile(_ => holders.Count < inodes.Count))
         {
-            if (holders.Count == inodes.Count)
-                break;
-            if (!int.TryParse(Path.GetFileName(process.AsSpan()), out var pid))
-                continue;
             foreach (var (inode, descriptor) in SocketsOf(pid))
             {
                 if (inodes.Contains(inode))
@@ -36,24 +33,12 @@ public static unsafe class ForeignSockets
 
     /// <summary>Inodes and descriptors of the sockets that a process holds; fewer, or none, when it ends meanwhile or cannot be
     /// seen.</summary>
-    public static List<(uint Inode, int Descriptor)> SocketsOf(int processId)
-    {
-        var sockets = new List<(uint, int)>();
-        try
-        {
-            foreach (var descriptor in Directory.EnumerateFiles($"/proc/{processId}/fd"))
-            {
-                if (new FileInfo(descriptor).LinkTarget is { } target && target.StartsWith(LinkStart, StringComparison.Ordinal)
-                    && uint.TryParse(target.AsSpan(LinkStart.Length, target.Length - LinkStart.Length - 1), out var inode))
-                    sockets.Add((inode, int.Parse(Path.GetFileName(descriptor.AsSpan()))));
-            }
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            // It ended meanwhile, or is none of ours to look into.
-        }
-        return sockets;
-    }
+    public static List<(uint Inode, int Descriptor)> SocketsOf(int processId) =>
+    [
+        .. from descriptor in ProcessTable.DescriptorsOf(processId)
+           where descriptor.Target.StartsWith(LinkStart, StringComparison.Ordinal)
+           select (uint.Parse(descriptor.Target.AsSpan()[LinkStart.Length..^1], CultureInfo.InvariantCulture), descriptor.Fd),
+    ];
 
     /// <summary>Calls connect(2) on a descriptor of another process, after checking that it is still that socket.</summary>
     /// <exception cref="KernelException">What connect said; ESRCH or EBADF when the holder has closed it.</exception>

@@ -77,7 +77,7 @@ internal sealed class CaptureRun(ApiClient api, CaptureOptions options, Func<(st
         CaptureSink.Protect(options, files.Select(file => (file.Name, file.Path)));
         // As in 'cat FILE | overlaynet capture --read - --write FILE'.
         if (options.Write is not (null or "-") && files.Find(file => file.MayFallSilent) is { } stream)
-            CaptureSink.Protect(options, Descriptor.ReadByPipeline().Select(path => (stream.Name, path)));
+            CaptureSink.Protect(options, ProcessTable.FilesReadByPipeline().Select(path => (stream.Name, path)));
         var bytes = files.Sum(file => file.Length);
         // A terminal that shows the packets has no place for it.
         var progress = !Console.IsErrorRedirected && (!options.Lines || Console.IsOutputRedirected) ? screen.Progress : null;

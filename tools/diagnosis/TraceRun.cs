@@ -113,7 +113,7 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
         if (TraceWalk.Hosts(endpoint, ContainerFiles.Hosts(endpoint), target.Name,
             [.. Expected(network, target.Name, DnsProbe.A), .. Expected(network, target.Name, DnsProbe.Aaaa)]) is { } hosts)
             hops.Add(hosts);
-        var own = ContainerResolver.Of(endpoint, RunningProcess.ByNamespace());
+        var own = ContainerResolver.Of(endpoint, ProcessTable.ByNamespace());
         if (Expected(network, target.Name, endpoint.Address4 is null ? DnsProbe.Aaaa : DnsProbe.A) is [var first, ..]
             && Has(network, target with { Address = first }) && own is not null
             && LookupChecks.Test(node, probing?.Investigator, endpoint, own, target.Name)?.Finding is { } lookup)

@@ -7,8 +7,6 @@ namespace OverlayNet.Vip.Ingress;
 /// <summary>Reads where containers' default routes lead, which decides whether they can answer a client at its own address.</summary>
 internal static class DefaultRoutes
 {
-    private const uint MainTable = 254;
-
     /// <summary>Whether the container's default route has its gateway in a subnet; null: the container has ended.</summary>
     internal static bool? IsThrough(VipTask task, IPNetwork subnet)
     {
@@ -17,7 +15,7 @@ internal static class DefaultRoutes
             using var netns = NetworkNamespace.Open(task.NetnsPath);
             using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
             return new RouteRoutes(socket).Dump()
-                .Where(route => route is { Table: MainTable, Type: RouteType.Unicast, Destination.PrefixLength: 0 }
+                .Where(route => route is { Table: Route.MainTable, Type: RouteType.Unicast, Destination.PrefixLength: 0 }
                     && route.Destination.BaseAddress.AddressFamily == subnet.BaseAddress.AddressFamily)
                 .OrderBy(route => route.Metric).Select(route => route.Gateway).FirstOrDefault() is { } gateway && subnet.Contains(gateway);
         }

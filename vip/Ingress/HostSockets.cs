@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Kernel;
@@ -7,30 +6,9 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Vip.Ingress;
 
 /// <summary>A listening TCP socket, or a UDP socket without a peer.</summary>
-internal readonly record struct Listener(byte Protocol, IPAddress Address, ushort Port, string Inode)
+internal readonly record struct Listener(byte Protocol, IPAddress Address, ushort Port, uint Inode)
 {
-    private const string Listening = "0A", Unconnected = "07";
-
     private bool IsOnAllAddresses => Address.Equals(IPAddress.Any) || Address.Equals(IPAddress.IPv6Any);
-
-    /// <summary>From the lines of /proc/net/tcp and its like (proc_net_tcp.rst).</summary>
-    internal static IEnumerable<Listener> Parse(IEnumerable<string> lines, byte protocol)
-    {
-        foreach (var line in lines.Skip(1))
-        {
-            if (line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [_, var local, _, var state, _, _, _, _, _, var inode, ..])
-                continue;
-            // Listening sockets come first, and a busy host has very many others.
-            if (protocol == VipPort.Tcp && state != Listening)
-                yield break;
-            if (state is not (Listening or Unconnected) || local.Split(':') is not [{ Length: 8 or 32 } words, var port])
-                continue;
-            // Words of four octets in host (little-endian) order.
-            var address = new IPAddress([.. Convert.FromHexString(words).Chunk(4).SelectMany(word => Enumerable.Reverse(word))]);
-            yield return new Listener(protocol, address.Unmapped(),
-                ushort.Parse(port, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), inode);
-        }
-    }
 
     /// <summary>Whether publishing the ports would take its traffic. One on all IPv6 addresses usually takes IPv4 too.</summary>
     internal bool IsIn(PortRange ports) => ports.Protocol == Protocol && ports.Covers(Port) && (IsOnAllAddresses
@@ -65,29 +43,26 @@ public sealed class HostSockets(NetworkNamespace host, IReadOnlyList<IPEndPoint>
     public static List<IPAddress> AddressesOnThisHost(byte protocol, ushort port)
     {
         using var host = NetworkNamespace.OpenHost();
-        var listeners = host.Run(() => new HostSockets(host, []).ReadListeners(protocol));
+        var listeners = new HostSockets(host, []).ReadListeners(protocol);
         return [.. listeners.Where(listener => listener.Port == port).Select(listener => listener.Address)];
     }
 
     internal IEnumerable<Listener> Holding(PortRange ports)
     {
         if (!Listeners.TryGetValue(ports.Protocol, out var listeners))
-            Listeners[ports.Protocol] = listeners = host.Run(() => ReadListeners(ports.Protocol));
+            Listeners[ports.Protocol] = listeners = ReadListeners(ports.Protocol);
         return listeners.Where(listener => listener.IsIn(ports));
     }
 
     internal bool HasAddressFor(PortRange ports) =>
         ports.On is not { } on || IPAddress.IsLoopback(on.BaseAddress) || Addresses.Any(on.Contains);
 
-    private List<Listener> ReadListeners(byte protocol)
-    {
-        var path = $"/proc/thread-self/net/{(protocol == VipPort.Tcp ? "tcp" : "udp")}";
-        return
-        [
-            .. new[] { path, path + "6" }.Where(File.Exists).SelectMany(file => Listener.Parse(File.ReadLines(file), protocol))
-                .Where(listener => !reserved.Contains(new IPEndPoint(listener.Address, listener.Port))),
-        ];
-    }
+    private List<Listener> ReadListeners(byte protocol) =>
+    [
+        .. from socket in protocol == VipPort.Tcp ? SocketTable.Tcp(host) : SocketTable.Udp(host)
+           where !reserved.Contains(new IPEndPoint(socket.Address, socket.Port))
+           select new Listener(protocol, socket.Address, (ushort)socket.Port, socket.Inode),
+    ];
 
     private HashSet<IPAddress> ReadAddresses()
     {

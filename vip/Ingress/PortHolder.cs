@@ -1,3 +1,5 @@
+using OverlayNet.Kernel;
+
 namespace OverlayNet.Vip.Ingress;
 
 /// <summary>A process whose socket is bound to a port of this host.</summary>
@@ -14,39 +16,7 @@ public sealed record PortHolder(byte Protocol, ushort Port, int? Process, string
     /// <summary>Reads the descriptors of all processes, which is slow on a busy host.</summary>
     internal static PortHolder Of(Listener listener)
     {
-        var process = ProcessOf(listener.Inode);
-        return new PortHolder(listener.Protocol, listener.Port, process, process is null ? null : CommandOf(process.Value));
-    }
-
-    private static int? ProcessOf(string inode)
-    {
-        var wanted = $"socket:[{inode}]";
-        foreach (var directory in Directory.EnumerateDirectories("/proc"))
-        {
-            if (!int.TryParse(Path.GetFileName(directory), out var process))
-                continue;
-            try
-            {
-                if (Directory.EnumerateFiles($"{directory}/fd").Any(descriptor => new FileInfo(descriptor).LinkTarget == wanted))
-                    return process;
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                // It ended while we looked, or is not ours to look into.
-            }
-        }
-        return null;
-    }
-
-    private static string? CommandOf(int process)
-    {
-        try
-        {
-            return File.ReadAllText($"/proc/{process}/comm").Trim();
-        }
-        catch (IOException)
-        {
-            return null;
-        }
+        var process = SocketTable.ProcessOf(listener.Inode);
+        return new PortHolder(listener.Protocol, listener.Port, process?.Pid, process?.Name);
     }
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Vip.Vrrp;
 
@@ -11,7 +12,7 @@ namespace OverlayNet.Vip.Vrrp;
 /// <param name="Table">254: main.</param>
 /// <param name="Metric">Null: the kernel's, 0 for IPv4 and 1024 for IPv6.</param>
 public sealed record VirtualRoute(IPNetwork Destination, IPAddress? Gateway = null, string? Interface = null, IPAddress? Source = null,
-    uint Table = 254, uint? Metric = null)
+    uint Table = Route.MainTable, uint? Metric = null)
 {
     private const string Form =
         "write PREFIX[,via=ADDRESS][,interface=NAME][,source=ADDRESS][,table=N][,metric=N], such as 0.0.0.0/0,via=192.0.2.1,metric=50";
@@ -38,7 +39,9 @@ public sealed record VirtualRoute(IPNetwork Destination, IPAddress? Gateway = nu
 
     /// <summary>As <see cref="Parse"/> reads it.</summary>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture,
-        $"{Destination}{(Gateway is null ? "" : $",via={Gateway}")}{(Interface is null ? "" : $",interface={Interface}")}{(Source is null ? "" : $",source={Source}")}{(Table == 254 ? "" : $",table={Table}")}{(Metric is null ? "" : $",metric={Metric}")}");
+        $"{Destination}{(Gateway is null ? "" : $",via={Gateway}")}{(Interface is null ? "" : $",interface={Interface}")}" +
+        $"{(Source is null ? "" : $",source={Source}")}{(Table == Route.MainTable ? "" : $",table={Table}")}" +
+        $"{(Metric is null ? "" : $",metric={Metric}")}");
 }
 
 /// <summary>A routing rule that the Active Router has (keepalived's <c>virtual_rules</c>): what comes from, or goes to, a prefix is routed

@@ -9,7 +9,7 @@ internal static class LocalUser
     private const uint Root = 0, NoLoginUid = uint.MaxValue;
 
     public static string Of(PeerCredentials peer) =>
-        Describe(peer.Uid, RunningProcess.Read(peer.Pid, "loginuid"), RunningProcess.Read(peer.Pid, "environ"), ReadAccounts());
+        Describe(peer.Uid, ProcessTable.Read(peer.Pid, "loginuid"), ProcessTable.Read(peer.Pid, "environ"), ReadAccounts());
 
     /// <param name="loginUid">Set by PAM at login, also through SSH. It survives sudo and su, and the process cannot change it.</param>
     /// <param name="environment">Believed only of root, for whom sudo has set it.</param>

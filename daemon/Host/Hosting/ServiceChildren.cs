@@ -22,12 +22,12 @@ internal static class ServiceChildren
         var group = File.ReadAllText("/proc/self/cgroup");
         // Again, for what a script has started meanwhile.
         while (Others(group) is { Count: > 0 } pids)
-            await Task.WhenAll(pids.Select(pid => RunningProcess.StopAsync(pid, Grace)));
+            await Task.WhenAll(pids.Select(pid => ProcessTable.StopAsync(pid, Grace)));
     }
 
     private static List<int> Others(string group) =>
     [
-        .. RunningProcess.All("cgroup").Where(process => process.Content == group).Select(process => process.Pid)
-            .Where(pid => pid != Environment.ProcessId && RunningProcess.StartTime(pid) is not null),
+        .. ProcessTable.All("cgroup").Where(process => process.Content == group).Select(process => process.Pid)
+            .Where(pid => pid != Environment.ProcessId && ProcessTable.StartTime(pid) is not null),
     ];
 }

@@ -86,7 +86,7 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
             {
                 var parts = File.ReadAllText(Path.Combine(currentPlace().State, PidFile)).Split(' ', StringSplitOptions.TrimEntries);
                 var pid = int.Parse(parts[0], CultureInfo.InvariantCulture);
-                return RunningProcess.StartTime(pid) == parts[1] ? pid : null;
+                return ProcessTable.StartTime(pid) == parts[1] ? pid : null;
             }
             catch (Exception e) when (e is IOException or FormatException or IndexOutOfRangeException)
             {
@@ -107,7 +107,7 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
         var adopted = Running is { } known && own.Contains(known) ? known : own.FirstOrDefault();
         foreach (var pid in All().Select(process => process.Pid).Union(Running is { } last ? [last] : []).Where(pid => pid != adopted)
             .ToList())
-            await RunningProcess.StopAsync(pid, StopGrace);
+            await ProcessTable.StopAsync(pid, StopGrace);
         if (adopted != 0)
         {
             if (Running != adopted)
@@ -164,7 +164,7 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
     public async Task StopAsync()
     {
         foreach (var pid in All().Select(process => process.Pid).Union(Running is { } known ? [known] : []).ToList())
-            await RunningProcess.StopAsync(pid, StopGrace);
+            await ProcessTable.StopAsync(pid, StopGrace);
         _starts = 0;
         File.Delete(Path.Combine(currentPlace().State, PidFile));
     }
@@ -186,12 +186,12 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
     ];
 
     private void Remember(int pid) => WholeFile.Replace(Path.Combine(currentPlace().State, PidFile),
-        Encoding.ASCII.GetBytes($"{pid.ToString(CultureInfo.InvariantCulture)} {RunningProcess.StartTime(pid)}\n"));
+        Encoding.ASCII.GetBytes($"{pid.ToString(CultureInfo.InvariantCulture)} {ProcessTable.StartTime(pid)}\n"));
 
     /// <summary>Every etcd on data of this manager's, by its command line: a daemon may be killed between a start and its record.</summary>
     private IEnumerable<(int Pid, string Data)> All()
     {
-        foreach (var (pid, commandLine) in RunningProcess.All("cmdline"))
+        foreach (var (pid, commandLine) in ProcessTable.All("cmdline"))
         {
             var words = commandLine.Split('\0');
             var flag = Array.IndexOf(words, DataFlag);

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
+using OverlayNet.Kernel;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Ingress;
 
@@ -124,20 +125,10 @@ internal sealed class HostPortClaims(Func<IEnumerable<Endpoint>> endpoints, Even
     }
 
     /// <summary>podman while it starts a container, or the container's monitor (conmon) afterwards.</summary>
-    private static bool IsRuntime(PortHolder holder, string? containerId)
-    {
-        try
-        {
-            return containerId is not null && holder.Process is { } pid
-                && (holder.Command?.StartsWith("podman", StringComparison.Ordinal) == true
-                    || File.ReadAllText($"/proc/{Names.Text(pid)}/cmdline").Split('\0').Contains(containerId));
-        }
-        catch (IOException)
-        {
-            // It has just ended, so the port is free.
-            return true;
-        }
-    }
+    private static bool IsRuntime(PortHolder holder, string? containerId) => containerId is not null && holder.Process is { } pid
+        && (holder.Command?.StartsWith("podman", StringComparison.Ordinal) == true
+            // If it has just ended, the port is free.
+            || (ProcessTable.Read(pid, "cmdline")?.Split('\0').Contains(containerId) ?? true));
 
     private sealed record Claim(HostPortClaims Owner, string Netns, string Name, List<HostPorts> Ports) : IDisposable
     {

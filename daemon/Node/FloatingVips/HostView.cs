@@ -9,22 +9,22 @@ namespace OverlayNet.Daemon.FloatingVips;
 /// <summary>What trackers look at: one reading of the host for all of them.</summary>
 internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<LinkAddress>> addresses, Lazy<IReadOnlySet<IPNetwork>> routes)
 {
-    private const uint MainTable = 254;
     private const int NoDevice = 19;
 
     private readonly ILookup<string, Link> _byName = links.ToLookup(link => link.Name);
 
     private readonly Lazy<ILookup<string, int>> _pidsByName =
-        new(() => RunningProcess.All("comm").ToLookup(process => process.Content.TrimEnd('\n'), process => process.Pid));
+        new(() => ProcessTable.All("comm").ToLookup(process => process.Content.TrimEnd('\n'), process => process.Pid));
 
     // Each word ends in NUL. Zombies and kernel threads have none.
-    private readonly Lazy<List<string>> _commandLines = new(() => [.. RunningProcess.All("cmdline").Select(process => process.Content)]);
+    private readonly Lazy<List<string>> _commandLines = new(() => [.. ProcessTable.All("cmdline").Select(process => process.Content)]);
 
     public static HostView Read(NetlinkSocket socket) => new(
         new RouteLinks(socket).Dump(),
         new Lazy<IReadOnlyList<LinkAddress>>(() => new RouteAddresses(socket).Dump()),
         new Lazy<IReadOnlySet<IPNetwork>>(() => new RouteRoutes(socket).Dump()
-            .Where(route => route.Table == MainTable && route.Type == RouteType.Unicast && route.Protocol != VrrpInterface.VirtualProtocol)
+            .Where(route => route.Table == Kernel.Netlink.Route.MainTable && route.Type == RouteType.Unicast
+                && route.Protocol != VrrpInterface.VirtualProtocol)
             .Select(route => route.Destination).ToHashSet()));
 
     public IReadOnlyList<Link> Links => links;
@@ -50,7 +50,7 @@ internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<Lin
         Link(name) is { } link && addresses.Value.Any(address => address.Interface == link.Index && address.Address.Equals(wanted));
 
     /// <summary>The running processes with that name. Zombies do not count.</summary>
-    public int CountProcesses(string comm) => _pidsByName.Value[comm].Count(pid => RunningProcess.StartTime(pid) is not null);
+    public int CountProcesses(string comm) => _pidsByName.Value[comm].Count(pid => ProcessTable.StartTime(pid) is not null);
 
     /// <summary>The running processes with that program and those arguments.</summary>
     public int CountCommandLines(IReadOnlyList<string> words, VipArgumentMatch match)

@@ -14,25 +14,24 @@ internal sealed partial class ServerWatch
             try
             {
                 var inode = NetworkNamespace.Status(watch.Netns).Inode;
-                looks.Add(new LookOut(watch, $"net:[{inode}]", watch.Port == 0 ? [] : Listeners(watch.Netns, watch.Port)));
+                looks.Add(new LookOut(watch, inode, watch.Port == 0 ? [] : Listeners(watch.Netns, watch.Port)));
             }
             catch (KernelException)
             {
                 // The namespace ended: that is noticed elsewhere. Or it cannot be looked into now: it is tried again.
-                looks.Add(new LookOut(watch, "", []));
+                looks.Add(new LookOut(watch, null, []));
             }
         }
         // Those whose listeners are the same as before are watched already, while their holders live.
-        var open = looks.Where(
-            look => look.Link.Length > 0 && !(look.Watch.Sure && look.Watch.Port != 0 && look.Watch.Listeners.SetEquals(look.Listeners)))
-            .ToList();
+        var open = looks.Where(look => look.Netns is not null
+            && !(look.Watch.Sure && look.Watch.Port != 0 && look.Watch.Listeners.SetEquals(look.Listeners))).ToList();
         if (open.Count > 0)
         {
-            FindIn(open.ToLookup(look => look.Link));
+            FindIn(open.ToLookup(look => look.Netns));
             FindElsewhere(open);
         }
         foreach (var look in looks)
-            Conclude(look, kept: !open.Contains(look) && look.Link.Length > 0);
+            Conclude(look, kept: !open.Contains(look) && look.Netns is not null);
     }
 
     private static HashSet<uint> Listeners(string path, int port)
@@ -43,26 +42,12 @@ internal sealed partial class ServerWatch
     }
 
     /// <summary>The processes in the endpoints' own namespaces, all of them: who holds the socket may change among them.</summary>
-    private void FindIn(ILookup<string, LookOut> byNamespace)
+    private void FindIn(ILookup<ulong?, LookOut> byNamespace)
     {
-        foreach (var directory in Directory.EnumerateDirectories("/proc"))
+        foreach (var processId in ProcessTable.Ids())
         {
-            if (!int.TryParse(Path.GetFileName(directory.AsSpan()), out var processId))
-                continue;
-            string? link;
-            try
-            {
-                link = new FileInfo($"{directory}/ns/net").LinkTarget;
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                // It ended meanwhile, or is none of ours to look into.
-                continue;
-            }
-            if (link is null || !byNamespace.Contains(link))
-                continue;
             List<uint>? sockets = null;
-            foreach (var look in byNamespace[link])
+            foreach (var look in byNamespace[ProcessTable.NamespaceOf(processId, "net")])
             {
                 if (look.Watch.Port != 0)
                     sockets ??= [.. ForeignSockets.SocketsOf(processId).Select(socket => socket.Inode)];
@@ -143,7 +128,8 @@ internal sealed partial class ServerWatch
     }
 
     /// <summary>One endpoint while it is looked for.</summary>
-    private sealed record LookOut(Watch Watch, string Link, HashSet<uint> Listeners)
+    /// <param name="Netns">The inode of its namespace; null: it cannot be opened.</param>
+    private sealed record LookOut(Watch Watch, ulong? Netns, HashSet<uint> Listeners)
     {
         /// <summary>Watched processes by the listening socket that they hold.</summary>
         public Dictionary<uint, List<int>> Holders { get; } = [];

@@ -11,8 +11,6 @@ namespace OverlayNet.Daemon.Machine;
 /// <summary>What the agent reads of its host: the underlay's interface, and the prefixes that networks must not overlap.</summary>
 public static class HostFacts
 {
-    private const uint MainTable = 254;
-
     /// <summary>The address that the default route leaves from; null: there is no such route. Connecting a UDP socket sends
     /// nothing.</summary>
     public static IPAddress? DefaultAddress()
@@ -69,7 +67,7 @@ public static class HostFacts
         [
             .. new RouteRoutes(socket).Dump()
                 // A mesh VPN has a route for each of its machines, which come and go.
-                .Where(route => route.Table == MainTable
+                .Where(route => route.Table == Kernel.Netlink.Route.MainTable
                     || (vpnTables.Contains(route.Table) && route.Destination != NetworkPrefix.Only(route.Destination.BaseAddress)))
                 .Where(route => route.Type == RouteType.Unicast && route.Destination.PrefixLength > 0 && !ours.Contains(route.Interface))
                 .Select(route => route.Destination)

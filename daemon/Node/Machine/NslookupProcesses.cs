@@ -15,9 +15,9 @@ internal sealed class NslookupProcesses
     public bool IsRunning(IEnumerable<string> namespaces, string name)
     {
         var keys = namespaces.Select(NamespaceKey.Of).ToHashSet();
-        // The cheapest question first. Unlike cmdline, comm can be read while a process is stuck in the kernel.
-        return keys.Count > 0 && NewestProcesses().Any(pid => keys.Contains(NamespaceKey.Of($"/proc/{pid}/ns/net"))
-            && Read($"/proc/{pid}/comm") is "nslookup\n" or "busybox\n" && Asks(Read($"/proc/{pid}/cmdline").Split('\0'), name));
+        // The cheapest question first.
+        return keys.Count > 0 && NewestProcesses().Any(pid => keys.Contains(NamespaceKey.Of(ProcessTable.NetnsPath(pid)))
+            && ProcessTable.NameOf(pid) is "nslookup" or "busybox" && Asks(ProcessTable.Read(pid, "cmdline")?.Split('\0') ?? [], name));
     }
 
     /// <summary>BusyBox splits its options at '=' in place, so a name cannot be told from an option's value.</summary>
@@ -28,27 +28,10 @@ internal sealed class NslookupProcesses
     private int[] NewestProcesses()
     {
         // The last field is the process ID that was given out last. IDs wrap around.
-        var last = Number(Read("/proc/loadavg").TrimEnd().Split(' ')[^1]);
-        return (_newest = _newest is { } known && known.Last == last ? known : new Newest(last,
-        [
-            .. Directory.EnumerateDirectories("/proc").Select(directory => Number(Path.GetFileName(directory))).Where(pid => pid > 0)
-                .OrderBy(pid => unchecked((uint)(last - pid))).Take(MaxProcesses),
-        ])).Ids;
-    }
-
-    private static int Number(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var n) ? n : 0;
-
-    private static string Read(string path)
-    {
-        try
-        {
-            return File.ReadAllText(path);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            // The process has ended.
-            return "";
-        }
+        var last = int.Parse(File.ReadAllText("/proc/loadavg").Split(' ')[^1], CultureInfo.InvariantCulture);
+        return (_newest = _newest is { } known && known.Last == last
+            ? known
+            : new Newest(last, [.. ProcessTable.Ids().OrderBy(pid => unchecked((uint)(last - pid))).Take(MaxProcesses)])).Ids;
     }
 
     private sealed record Newest(int Last, int[] Ids);

@@ -11,6 +11,7 @@ public sealed class HostRuleTests
     [InlineData(@"Process\.Start\(|ProcessStartInfo|new Process\b", "use Launcher", "kernel/Processes/Launcher.cs")]
     [InlineData(@"Directory\.(CreateDirectory|Move)\(|File\.Move\(", "use FileOps", "kernel/Files/FileOps.cs")]
     [InlineData(@"File\.(Write|Append)All|File\.(Create|CreateText|OpenWrite)\(", "use WholeFile or FileOps", "kernel/Sysctl.cs")]
+    [InlineData(@"Directories\(""/proc""", "use ProcessTable", "kernel/Processes/ProcessTable.cs")]
     [InlineData(@"FileMode\.(Create|OpenOrCreate|Append)(?![^;]*(UnixCreateMode|Private|, mode))", "set UnixCreateMode", "")]
     public void Only_one_file_calls_it_directly(string pattern, string remedy, string allowed) => Assert.Empty(
         from project in (string[])["contracts", "daemon", "dns", "kernel", "overlay", "tools", "vip"]

@@ -62,7 +62,7 @@ public sealed class LauncherTests : IDisposable
             ["-c", "sh -c 'sleep 600; :' \"$0\"; :", marker], TimeSpan.FromMilliseconds(300)));
 
         Assert.Equal("/bin/sh timed out after 0.3 s and was killed", failure.Message);
-        await Eventually.True(() => !RunningProcess.All("cmdline").Any(process => process.Content.Contains(marker)));
+        await Eventually.True(() => !ProcessTable.All("cmdline").Any(process => process.Content.Contains(marker)));
     }
 
     [Fact]
@@ -79,9 +79,9 @@ public sealed class LauncherTests : IDisposable
         await Eventually.True(() => File.ReadAllText(log) == "started\n");
         Assert.Equal(pid.ToString(CultureInfo.InvariantCulture), File.ReadAllText($"/proc/{pid}/stat").Split(' ')[5]);
 
-        await RunningProcess.StopAsync(pid, TimeSpan.FromMilliseconds(graceMs));
+        await ProcessTable.StopAsync(pid, TimeSpan.FromMilliseconds(graceMs));
 
-        Assert.Null(RunningProcess.StartTime(pid));
+        Assert.Null(ProcessTable.StartTime(pid));
         Assert.Equal((logged, FileOps.Private), (File.ReadAllText(log), File.GetUnixFileMode(log)));
     }
 }

@@ -36,7 +36,7 @@ internal static class AttachCommand
         });
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var path = parsed.GetValue(pid) is { } id ? $"/proc/{Text.Number(id)}/ns/net" : PathOf(parsed.GetValue(netns)!);
+            var path = parsed.GetValue(pid) is { } id ? ProcessTable.NetnsPath(id) : PathOf(parsed.GetValue(netns)!);
             var body = await api.PostAsync("/v1/attach", options.Request(parsed, path, parsed.GetValue(resolv)),
                 OverlayNetJson.Default.AttachRequest, cancellation);
             var output = parsed.InvocationConfiguration.Output;

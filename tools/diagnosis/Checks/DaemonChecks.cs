@@ -1,4 +1,5 @@
 using System.Globalization;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
 
@@ -57,18 +58,8 @@ internal static class DaemonChecks
     }
 
     /// <summary>Of a process, from <c>/proc/PID/status</c>.</summary>
-    public static ulong? ReadCapabilities(int pid)
-    {
-        try
-        {
-            var line = File.ReadLines($"/proc/{Text.Number(pid)}/status").FirstOrDefault(
-                text => text.StartsWith("CapEff:", StringComparison.Ordinal));
-            return line is not null && ulong.TryParse(line.AsSpan("CapEff:".Length).Trim(), NumberStyles.HexNumber,
-                CultureInfo.InvariantCulture, out var set) ? set : null;
-        }
-        catch (IOException)
-        {
-            return null;
-        }
-    }
+    public static ulong? ReadCapabilities(int pid) =>
+        ulong.TryParse(ProcessTable.StatusOf(pid, "CapEff"), NumberStyles.HexNumber, CultureInfo.InvariantCulture, out var set)
+            ? set
+            : null;
 }

@@ -15,7 +15,6 @@ internal static class LinkSettingChecks
     /// <summary>The value by which the daemon knows that forwarding is on only for its own traffic (overlay/HostForwarding.cs).</summary>
     public const string OnlyOurTraffic = "2";
 
-    private const uint MainTable = 254;
     private const string Strict = "1";
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
@@ -45,7 +44,7 @@ internal static class LinkSettingChecks
     {
         var all = read("net/ipv4/ip_forward");
         var uplinks = host.Routes.Where(
-            route => route.Table == MainTable
+            route => route.Table == Route.MainTable
                 && route.Destination is { PrefixLength: 0, BaseAddress.AddressFamily: AddressFamily.InterNetwork })
                 .Select(route => host.NameOf(route.Interface));
         var ours = host.Links.Where(link => link.Alias?.StartsWith("overlaynet:", StringComparison.Ordinal) == true)

@@ -18,7 +18,7 @@ internal static class LookupChecks
         // That a stopped daemon answers nobody is said once.
         if (input.Node.Condition != DaemonCondition.Running)
             return [];
-        var processes = RunningProcess.ByNamespace();
+        var processes = ProcessTable.ByNamespace();
         var containers = input.Networks.SelectMany(view => view.Local).Select(local => local.Endpoint)
             .Where(endpoint => endpoint.State != EndpointState.Starting).DistinctBy(endpoint => endpoint.Netns).ToList();
         return SideBySide.Run(containers, endpoint =>

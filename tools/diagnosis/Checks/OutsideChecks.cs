@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
 using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Diagnosis.Probing;
 using OverlayNet.Tools.Diagnosis.Readings;
@@ -14,7 +15,6 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 internal static class OutsideChecks
 {
     private const string Lost = "outside.lost", Firewall = "firewall.forward";
-    private const uint MainTable = 254;
     private const int Https = 443;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
@@ -81,7 +81,7 @@ internal static class OutsideChecks
         $"this host's firewall blocks {(isReply ? "replies to " : "")}egress traffic from containers";
 
     private static IEnumerable<ProbePacket> Targets(CheckupInput input) => input.Host.Routes
-        .Where(route => route is { Table: MainTable, Destination.PrefixLength: 0, Gateway.IsIPv6LinkLocal: false })
+        .Where(route => route is { Table: Route.MainTable, Destination.PrefixLength: 0, Gateway.IsIPv6LinkLocal: false })
         .Select(route => new ProbePacket(ProbeProtocol.Icmp, null, route.Gateway!))
         .Concat(input.UpstreamServers.Select(server => new ProbePacket(ProbeProtocol.Udp, null, server.Address, server.Port)))
         .Where(probe => !IPAddress.IsLoopback(probe.Destination) && !probe.Destination.IsIPv6LinkLocal

@@ -12,7 +12,6 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 internal static class RouteChecks
 {
     private const string Overlap = "host.route-overlap";
-    private const uint MainTable = 254;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
@@ -47,7 +46,7 @@ internal static class RouteChecks
             from subnet in new[] { network.Subnet4, network.Subnet6 }.OfType<IPNetwork>()
             from route in input.Host.Routes
             where route is { Type: RouteType.Unicast, Destination.PrefixLength: > 0 } && !ours.Contains(route.Interface)
-                && (route.Table == MainTable || input.Node.Self?.HostRoutes.Contains(route.Destination) == true)
+                && (route.Table == Route.MainTable || input.Node.Self?.HostRoutes.Contains(route.Destination) == true)
                 && (route.Destination.Contains(subnet.BaseAddress) || subnet.Contains(route.Destination.BaseAddress))
             let found = Judge(input, network, subnet, route)
             where found is not null

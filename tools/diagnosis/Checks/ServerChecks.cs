@@ -35,7 +35,7 @@ internal static class ServerChecks
 
     /// <summary>A listener whose queue is not empty, and never gets shorter within a moment.</summary>
     /// <param name="read">The listeners as they are now.</param>
-    public static WaitingSocket? Stuck(Func<IEnumerable<WaitingSocket>> read, TimeSpan pause)
+    public static ListeningSocket? Stuck(Func<IEnumerable<ListeningSocket>> read, TimeSpan pause)
     {
         var stuck = read().Where(socket => socket.Queued > 0).ToList();
         for (var looked = TimeSpan.Zero; stuck.Count > 0 && looked < Attempt.Moment; looked += pause)
@@ -46,7 +46,7 @@ internal static class ServerChecks
         return stuck.FirstOrDefault();
     }
 
-    private static Diagnosed Say(BackendAttempt backend, WaitingSocket socket, (string Name, int Pid)? owner)
+    private static Diagnosed Say(BackendAttempt backend, ListeningSocket socket, (string Name, int Pid)? owner)
     {
         var remedy = owner is not { } process ? "check the container's server process and restart it"
             : NodeView.IsStopped(process.Pid) ? $"kill -CONT {Text.Number(process.Pid)}, and find out what stopped the process"

@@ -140,7 +140,7 @@ internal static class ServiceChecks
             var (_, endpoint, address, port, node) = backend[0].Attempt;
             var refused = backend.All(answer => answer.Outcome == SocketError.ConnectionRefused);
             var others = refused && node is null ? listeners(endpoint, port) : null;
-            var isDeaf = others?.All(listener => !new WaitingSocket(listener, port, 0).Takes(address)) == true;
+            var isDeaf = others?.All(listener => !new ListeningSocket(listener, port, 0).Takes(address)) == true;
             var (verdict, remedy) = isDeaf || follow is null ? default : follow(backend[0].Attempt);
             // The node stops using a family in which the server does not listen.
             if (hasWorkingFamily && refused && verdict?.Cause is null or { IsBareReason: true })

@@ -162,8 +162,7 @@ internal sealed class KernelAndDisk
         {
             return int.TryParse(File.ReadAllText(Path.Combine(_state, "daemon.pid")), NumberStyles.None | NumberStyles.AllowTrailingWhite,
                 CultureInfo.InvariantCulture, out var pid)
-                && File.ReadAllText($"/proc/{pid.ToString(CultureInfo.InvariantCulture)}/cmdline").Contains("overlaynetd",
-                    StringComparison.Ordinal)
+                && ProcessTable.Read(pid, "cmdline")?.Contains("overlaynetd", StringComparison.Ordinal) == true
                 ? pid
                 : null;
         }

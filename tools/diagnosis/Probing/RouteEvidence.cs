@@ -14,7 +14,6 @@ internal sealed record RouteLookup(Route? Route, string? Text, ProbeCause? Failu
 /// <summary>Asks the kernel for a packet's route, with policy rules applied.</summary>
 internal sealed class RouteEvidence(ProbeNamespace place, NetworkNamespace netns, NamespaceReading reading)
 {
-    private const uint MainTable = 254, LocalTable = 255;
     private const int EACCES = 13, EINVAL = 22, ENETUNREACH = 101, EHOSTUNREACH = 113;
 
     /// <inheritdoc cref="RouteRoutes.Lookup"/>
@@ -28,8 +27,8 @@ internal sealed class RouteEvidence(ProbeNamespace place, NetworkNamespace netns
             var route = new RouteRoutes(socket).Lookup(flow, input, mark);
             if (ErrorOf(route.Type) is { } error)
                 return new RouteLookup(null, null, Failure(flow, error, matching));
-            var rule = route.Table == MainTable ? null : matching.Find(one => one.Table == route.Table);
-            return new RouteLookup(route, route.Type == RouteType.Local && route.Table is MainTable or LocalTable ? null
+            var rule = route.Table == Route.MainTable ? null : matching.Find(one => one.Table == route.Table);
+            return new RouteLookup(route, route.Type == RouteType.Local && route.Table is Route.MainTable or Route.LocalTable ? null
                 : $"route {Describe(route)}{(rule is null ? "" : $", selected by policy rule {Text.Number(rule.Priority)}")}", null);
         }
         catch (NetlinkException e)
@@ -75,7 +74,8 @@ internal sealed class RouteEvidence(ProbeNamespace place, NetworkNamespace netns
         $"{(route.Type == RouteType.Unicast ? "" : $"{Text.Word(route.Type)} ")}{route.Destination}" +
         (route.Gateway is null ? "" : $" via {route.Gateway}") +
         (route is { Type: RouteType.Unicast, Interface: not 0 } ? $" dev {reading.NameOf(route.Interface)}" : "") +
-        (route.Table == MainTable ? "" : $" table {Text.Number(route.Table)}") + (route.Mtu is { } mtu ? $" mtu {Text.Number(mtu)}" : "");
+        (route.Table == Route.MainTable ? "" : $" table {Text.Number(route.Table)}")
+        + (route.Mtu is { } mtu ? $" mtu {Text.Number(mtu)}" : "");
 
     private static int? ErrorOf(RouteType type) =>
         type switch { RouteType.Blackhole => EINVAL, RouteType.Unreachable => EHOSTUNREACH, RouteType.Prohibit => EACCES, _ => null };

@@ -21,7 +21,7 @@ internal sealed record ContainerResolver(string File, string Content, uint User,
     public IReadOnlyList<IPAddress> Servers =>
         [.. ResolvConf.Parse(Content).Servers.Take(ResolvConf.MaxServers).Select(one => one.Address)];
 
-    /// <param name="processes">From <see cref="RunningProcess.ByNamespace"/>.</param>
+    /// <param name="processes">From <see cref="ProcessTable.ByNamespace"/>.</param>
     /// <returns>Null: the container has no resolv.conf of its own, or has ended.</returns>
     public static ContainerResolver? Of(Endpoint endpoint, ILookup<ulong?, int> processes)
     {
@@ -74,6 +74,6 @@ internal sealed record ContainerResolver(string File, string Content, uint User,
     private static bool IsOwnFile(string file) => Descriptor.RegularFileLength(file) <= MaxFileBytes && new FileInfo(file) is
     { LinkTarget: null, Directory.LinkTarget: null } && !Descriptor.IsSameRegularFile(file, "/proc/1/root/etc/resolv.conf");
 
-    private static uint UserOf(int pid) => (RunningProcess.Read(pid, "status") ?? "").Split('\n').Select(line => line.Split('\t'))
+    private static uint UserOf(int pid) => (ProcessTable.Read(pid, "status") ?? "").Split('\n').Select(line => line.Split('\t'))
         .Where(fields => fields is ["Uid:", _, ..]).Select(fields => uint.Parse(fields[^1], CultureInfo.InvariantCulture)).FirstOrDefault();
 }

@@ -59,7 +59,7 @@ internal sealed record NamespaceReading
 
     /// <summary>The most specific route of the main table, of several the one with the lowest metric.</summary>
     public Route? RouteTo(IPAddress address) => Routes
-        .Where(route => route.Table == 254 && route.Destination.BaseAddress.AddressFamily == address.AddressFamily
+        .Where(route => route.Table == Route.MainTable && route.Destination.BaseAddress.AddressFamily == address.AddressFamily
             && route.Destination.Contains(address))
         .OrderByDescending(route => route.Destination.PrefixLength).ThenBy(route => route.Metric ?? 0).FirstOrDefault();
 }

@@ -127,19 +127,7 @@ internal sealed class NodeView : IDisposable
     }
 
     /// <summary>By a signal or a debugger.</summary>
-    public static bool IsStopped(int pid)
-    {
-        try
-        {
-            return File.ReadLines($"/proc/{Text.Number(pid)}/status").Any(
-                line => line.StartsWith("State:", StringComparison.Ordinal)
-                    && line.Contains('T', StringComparison.Ordinal) && line.Contains("stop", StringComparison.OrdinalIgnoreCase));
-        }
-        catch (IOException)
-        {
-            return false;
-        }
-    }
+    public static bool IsStopped(int pid) => ProcessTable.StatusOf(pid, "State") is ['T' or 't', ..];
 
     public void Dispose() => Host.Dispose();
 
@@ -159,30 +147,15 @@ internal sealed class NodeView : IDisposable
     }
 
     /// <summary>Where a running daemon holds its lock: its state directory, whatever configuration it was given.</summary>
-    private static string? StateOf(int? pid)
-    {
-        if (pid is not { } known)
-            return null;
-        try
-        {
-            return new DirectoryInfo($"/proc/{Text.Number(known)}/fd").EnumerateFiles()
-                .Select(file => file.LinkTarget)
-                .FirstOrDefault(target => target is not null && Path.GetFileName(target) == "daemon.lock") is { } file
-                ? Path.GetDirectoryName(file)
-                : null;
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return null;
-        }
-    }
+    private static string? StateOf(int? pid) => pid is null ? null : Path.GetDirectoryName(ProcessTable.DescriptorsOf(pid.Value)
+        .Select(descriptor => descriptor.Target).FirstOrDefault(target => Path.GetFileName(target) == "daemon.lock"));
 
     /// <summary>The network namespace of the daemon with that pid, or else this process's.</summary>
     public static NetworkNamespace HostOf(int? pid)
     {
         try
         {
-            return pid is { } known ? NetworkNamespace.Open($"/proc/{Text.Number(known)}/ns/net") : NetworkNamespace.OpenHost();
+            return pid is { } known ? NetworkNamespace.Open(ProcessTable.NetnsPath(known)) : NetworkNamespace.OpenHost();
         }
         catch (KernelException)
         {

@@ -28,9 +28,9 @@ internal sealed record HostDocker(IReadOnlyDictionary<string, string?> Bridges, 
     }
 
     // Docker's API does not report these defaults.
-    private static string[] DockerdArguments() => RunningProcess.All("comm")
-        .Where(process => process.Content == "dockerd\n" && NamespaceKey.AreSame($"/proc/{process.Pid}/ns/net", "/proc/self/ns/net"))
-        .Select(process => RunningProcess.Read(process.Pid, "cmdline")).FirstOrDefault()?.Split('\0') ?? [];
+    private static string[] DockerdArguments() => ProcessTable.All("comm")
+        .Where(process => process.Content == "dockerd\n" && NamespaceKey.AreSame(ProcessTable.NetnsPath(process.Pid), "/proc/self/ns/net"))
+        .Select(process => ProcessTable.Read(process.Pid, "cmdline")).FirstOrDefault()?.Split('\0') ?? [];
 
     private static IEnumerable<string> Values(IReadOnlyList<string> arguments, string option) =>
         arguments.Select((argument, index) => argument == option ? arguments.ElementAtOrDefault(index + 1)

@@ -35,19 +35,8 @@ internal static class OrphanedPins
     /// <summary>Cookies of all network namespaces that a process, a thread of it or a mount keeps and that can be seen from here.</summary>
     private static HashSet<ulong> LiveCookies()
     {
-        var paths = new Dictionary<string, string>();
-        foreach (var process in Directory.EnumerateDirectories("/proc").Where(path => int.TryParse(Path.GetFileName(path.AsSpan()), out _)))
-        {
-            try
-            {
-                if (new FileInfo($"{process}/ns/net").LinkTarget is { } identity)
-                    paths.TryAdd(identity, $"{process}/ns/net");
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                // It ended, or is none of ours to look into.
-            }
-        }
+        var paths = ProcessTable.ByNamespace().Where(processes => processes.Key is not null)
+            .ToDictionary(processes => $"net:[{processes.Key}]", processes => ProcessTable.NetnsPath(processes.First()));
         // proc_pid_mountinfo(5): root (net:[inode] for a namespace) and mount point are fields four and five.
         foreach (var fields in File.ReadLines("/proc/self/mountinfo").Select(line => line.Split(' ')))
         {

@@ -14,7 +14,6 @@ internal sealed class VirtualAddresses
     /// <summary>Marks addresses and routes as made by this writer (ip -details shows it as proto).</summary>
     private const byte Maker = 0x56;
     private const byte ScopeHost = 254;
-    private const uint LocalTable = 255;
 
     /// <summary>Pauses double from 1 ms up to this, about 2 s in all.</summary>
     private const int MaxPauseMs = 1024;
@@ -107,7 +106,7 @@ internal sealed class VirtualAddresses
                 Destination = destination,
                 Interface = _bridge,
                 Source = source,
-                Table = LocalTable,
+                Table = Route.LocalTable,
                 Type = RouteType.Local,
                 Scope = ScopeHost,
                 Protocol = Maker,
@@ -126,7 +125,7 @@ internal sealed class VirtualAddresses
 
     private List<Route> LocalRoutes() =>
         [.. _routes.Dump().Where(
-            route => route is { Table: LocalTable, Type: RouteType.Local } && route.Interface == _bridge && _bridge != 0)];
+            route => route is { Table: Route.LocalTable, Type: RouteType.Local } && route.Interface == _bridge && _bridge != 0)];
 
     /// <summary>Kernels before 5.18 do not keep who made an address: there its shape tells.</summary>
     private static bool IsVirtual(LinkAddress address) => address.Protocol switch

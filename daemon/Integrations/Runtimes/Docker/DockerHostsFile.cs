@@ -51,10 +51,10 @@ internal static partial class DockerHostsFile
     /// </summary>
     private static string? Find(string netns)
     {
-        var members = RunningProcess.InNamespace(netns).ToHashSet();
+        var members = ProcessTable.InNamespace(netns).ToHashSet();
         return (
             from pid in members
-            let parent = RunningProcess.ParentOf(pid)
+            let parent = ProcessTable.ParentOf(pid)
             where parent > 0 && !members.Contains(parent.Value)
             from hosts in MountsOf(pid)
             where hosts.MountPoint == "/etc/hosts" && DockersOwn().IsMatch(hosts.Root)
@@ -62,7 +62,7 @@ internal static partial class DockerHostsFile
             select string.Create(CultureInfo.InvariantCulture, $"/proc/{parent}/root{path}")).FirstOrDefault(File.Exists);
     }
 
-    private static IEnumerable<MountEntry> MountsOf(int pid) => MountEntry.Parse(RunningProcess.Read(pid, "mountinfo")?.Split('\n') ?? []);
+    private static IEnumerable<MountEntry> MountsOf(int pid) => MountEntry.Parse(ProcessTable.Read(pid, "mountinfo")?.Split('\n') ?? []);
 
     [GeneratedRegex("/[0-9a-f]{64}/hosts$")]
     private static partial Regex DockersOwn();

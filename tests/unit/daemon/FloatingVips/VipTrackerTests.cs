@@ -106,11 +106,11 @@ public sealed class VipTrackerTests : IDisposable
         _processes.Add(Process.Start("/bin/sh", ["-c", $"{_directory.File(_name)} 600 & exec sleep 600"]));
         Track($"process:{_name}");
         await Eventually.True(() => Priority() == 100);
-        var pid = RunningProcess.All("comm").Single(process => process.Content == $"{_name}\n").Pid;
+        var pid = ProcessTable.All("comm").Single(process => process.Content == $"{_name}\n").Pid;
 
-        await RunningProcess.StopAsync(pid, TimeSpan.FromSeconds(30));
+        await ProcessTable.StopAsync(pid, TimeSpan.FromSeconds(30));
 
-        Assert.Equal(($"{_name}\n", 0), (RunningProcess.Read(pid, "comm"), Priority()));
+        Assert.Equal(($"{_name}\n", 0), (ProcessTable.Read(pid, "comm"), Priority()));
     }
 
     [Theory]
@@ -138,7 +138,7 @@ public sealed class VipTrackerTests : IDisposable
 
         await StartServerAsync();
         Assert.Equal([0, 0, 100], [After(0), After(1), After(1)]);
-        await RunningProcess.StopAsync(_processes[0].Id, TimeSpan.FromSeconds(30));
+        await ProcessTable.StopAsync(_processes[0].Id, TimeSpan.FromSeconds(30));
         Assert.Equal([100, 100, 0], [After(0), After(4), After(1)]);
     }
 
@@ -185,7 +185,7 @@ public sealed class VipTrackerTests : IDisposable
     {
         File.CreateSymbolicLink(_directory.File(_name), "/bin/sleep");
         _processes.Add(Process.Start(_directory.File(_name), ["600", "1"]));
-        await Eventually.True(() => RunningProcess.Read(_processes[0].Id, "cmdline")!.Contains(_name, StringComparison.Ordinal));
+        await Eventually.True(() => ProcessTable.Read(_processes[0].Id, "cmdline")!.Contains(_name, StringComparison.Ordinal));
     }
 
     private void Track(params string[] tracks)

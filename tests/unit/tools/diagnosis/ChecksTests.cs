@@ -299,7 +299,8 @@ public sealed class ChecksTests
     public void A_server_hangs_whose_queue_never_gets_shorter(bool hangs, string queued)
     {
         var looks = new Queue<int>(queued.Select(digit => digit - '0'));
-        var stuck = ServerChecks.Stuck(() => [new WaitingSocket(IPAddress.Any, 80, 4711, looks.Dequeue())], TimeSpan.FromMilliseconds(100));
+        var stuck = ServerChecks.Stuck(() => [new ListeningSocket(IPAddress.Any, 80, 4711, looks.Dequeue())],
+            TimeSpan.FromMilliseconds(100));
         Assert.Equal(hangs, stuck is not null);
     }
 
