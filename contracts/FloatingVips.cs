@@ -382,7 +382,7 @@ public sealed record VipBid
     public bool Forced { get; init; }
 }
 
-/// <summary>One line (NDJSON) of <c>GET /v1/vip-leases</c>: a lease, a bid, or with neither a sign of life at least every second.</summary>
+/// <summary>One line (NDJSON) of <c>GET /v1/vip-leases</c>: a lease, a bid, or with neither a heartbeat at least every second.</summary>
 public sealed record VipLeaseEvent
 {
     public required string Set { get; init; }

@@ -11,11 +11,11 @@ public static class NearestWord
         if (word.Length > MaxLength)
             return null;
         var bare = Bare(word);
-        var most = bare.Length switch { <= 2 => 0, <= 5 => 1, _ => 2 };
+        var max = bare.Length switch { <= 2 => 0, <= 5 => 1, _ => 2 };
         // One or two letters are near to everything.
         return known.Where(candidate => Bare(candidate).Length > 2)
             .Select(candidate => (Candidate: candidate, Distance: Distance(bare, Bare(candidate))))
-            .Where(found => found.Distance <= most
+            .Where(found => found.Distance <= max
                 || (bare.Length >= 3 && Bare(found.Candidate).StartsWith(bare, StringComparison.Ordinal)))
             .OrderBy(found => found.Distance).ThenBy(found => found.Candidate, StringComparer.Ordinal).FirstOrDefault().Candidate;
     }

@@ -4,7 +4,7 @@ namespace OverlayNet.Contracts;
 /// <remarks>
 /// The stream starts with a <see cref="Snapshot"/> (or, when the asked revision is still in the log of the same
 /// incarnation, goes straight to changes), continues with one <see cref="Changes"/> line a revision, and sends a
-/// line with neither as a sign of life at least every second.
+/// line with neither as a heartbeat at least every second.
 /// </remarks>
 public sealed record WatchMessage
 {
@@ -14,7 +14,7 @@ public sealed record WatchMessage
     public long Incarnation { get; init; }
     public long Revision { get; init; }
 
-    /// <summary>The manager has lost its majority: what it shows may be behind. Said in signs of life.</summary>
+    /// <summary>The manager has lost its majority: what it shows may be behind. Said in heartbeats.</summary>
     public bool? Stale { get; init; }
     public RegistrySnapshot? Snapshot { get; init; }
     public IReadOnlyList<RegistryChange>? Changes { get; init; }

@@ -42,20 +42,20 @@ public sealed record NodeTunnel
 /// </summary>
 public static class TunnelAddresses
 {
-    public static IPAddress Of(string clusterId, string nodeId, int generation, ushort way = 0)
+    public static IPAddress Of(string clusterId, string nodeId, int generation, ushort route = 0)
     {
-        var octets = Prefix(clusterId, way).BaseAddress.GetAddressBytes();
+        var octets = Prefix(clusterId, route).BaseAddress.GetAddressBytes();
         Hash(nodeId).AsSpan(0, 6).CopyTo(octets.AsSpan(8));
         BinaryPrimitives.WriteUInt16BigEndian(octets.AsSpan(14), (ushort)generation);
         return new IPAddress(octets);
     }
 
     /// <summary>All addresses of a cluster, or those of one way.</summary>
-    public static IPNetwork Prefix(string clusterId, ushort? way = null)
+    public static IPNetwork Prefix(string clusterId, ushort? route = null)
     {
         byte[] octets = [0xfd, .. Hash(clusterId).AsSpan(0, 5), .. new byte[10]];
-        BinaryPrimitives.WriteUInt16BigEndian(octets.AsSpan(6), way ?? 0);
-        return new IPNetwork(new IPAddress(octets), way is null ? 48 : 64);
+        BinaryPrimitives.WriteUInt16BigEndian(octets.AsSpan(6), route ?? 0);
+        return new IPNetwork(new IPAddress(octets), route is null ? 48 : 64);
     }
 
     private static byte[] Hash(string id) => SHA256.HashData(Encoding.UTF8.GetBytes(id));

@@ -72,7 +72,7 @@ public sealed record VipExplanation
     public IReadOnlyList<VipRisk> Risks { get; set; } = [];
     public IReadOnlyList<VipPeer> Peers { get; set; } = [];
 
-    /// <summary>What an operator must mend or know, newest last.</summary>
+    /// <summary>What an operator must repair or know, newest last.</summary>
     public IReadOnlyList<string> Alarms { get; set; } = [];
 
     /// <summary>Those of <see cref="Alarms"/> that are the price of the configuration: nothing is wrong at present.</summary>

@@ -67,7 +67,7 @@ internal static class AddressFilter
 
     /// <summary>Compares the whole table with the kernel.</summary>
     /// <param name="links">Names of the namespace's links: only a port that exists can have a chain.</param>
-    internal static void Apply(Reconciliation account, OverlayConfig config, OverlayNetwork network, IReadOnlySet<string> links,
+    internal static void Apply(Reconciliation report, OverlayConfig config, OverlayNetwork network, IReadOnlySet<string> links,
         NfTables kernel)
     {
         List<NfElement> elements =
@@ -83,7 +83,7 @@ internal static class AddressFilter
         var wanted = WithPorts(port => links.Contains(port) || chains.Contains(port));
         if (wanted.IsIn(kernel))
             return;
-        account.Mend(network.Name, $"set {Layout.Table}", () =>
+        report.Repair(network.Name, $"set {Layout.Table}", () =>
         {
             if (!wanted.TryUpdate(kernel))
                 WithPorts(links.Contains).Replace(kernel);

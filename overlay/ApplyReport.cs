@@ -16,13 +16,13 @@ public enum EndpointOutcome
     Failed,
 }
 
-/// <summary>One difference between desired state and kernel that was mended (or, in a plan, would be).</summary>
+/// <summary>One difference between desired state and kernel that was repaired (or, in a plan, would be).</summary>
 public sealed record OverlayChange(string Network, string What)
 {
     public override string ToString() => $"{Network}: {What}";
 }
 
-/// <summary>One thing that could not be mended.</summary>
+/// <summary>One thing that could not be repaired.</summary>
 /// <param name="What">The operation and the object.</param>
 /// <param name="Message">The kernel's own text, or what to do.</param>
 public sealed record OverlayError(string Network, string What, string Message)

@@ -6,7 +6,7 @@ namespace OverlayNet.Overlay;
 
 /// <summary>Attaches the containers of one network on this node, and takes off those that are no longer desired.</summary>
 /// <param name="filterPort">Puts the address filter on a port that was just created.</param>
-internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig config, OverlayNetwork network, OwnershipMark mark, int mtu,
+internal sealed class EndpointReconciler(Reconciliation report, OverlayConfig config, OverlayNetwork network, OwnershipMark mark, int mtu,
     NetlinkSocket socket, Action<LocalEndpoint> filterPort)
 {
     internal const string PortPrefix = "ve";
@@ -20,14 +20,14 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         foreach (var stale in present.Values)
         {
             if (stale.Kind == "veth" && stale.Name.StartsWith(PortPrefix, StringComparison.Ordinal) && !wanted.Contains(stale.Name))
-                account.Mend(network.Name, $"delete stale bridge port {stale.Name} of an unknown endpoint ({stale.Alias ?? "unmarked"})",
+                report.Repair(network.Name, $"delete stale bridge port {stale.Name} of an unknown endpoint ({stale.Alias ?? "unmarked"})",
                     () => _links.Delete(stale.Index));
         }
         foreach (var endpoint in network.Endpoints)
         {
             var port = present.GetValueOrDefault(endpoint.HostInterface);
             if (portsOnly && endpoint.HandOver is null && port is not null && port.Flags.HasFlag(LinkFlags.LowerUp))
-                MendPort(endpoint, port, bridge, tables);
+                RepairPort(endpoint, port, bridge, tables);
             else
                 Run(endpoint, port, bridge, tables, isSettled: endpoint.HandOver is null);
         }
@@ -39,12 +39,12 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
     {
         var outcome = EndpointOutcome.Failed;
         string? @interface = null;
-        account.Try(network.Name, $"attach endpoint {endpoint.Id}", () => (outcome, @interface) = endpoint.RuntimeConfigured
+        report.Try(network.Name, $"attach endpoint {endpoint.Id}", () => (outcome, @interface) = endpoint.RuntimeConfigured
             ? AttachByRuntime(endpoint, port, bridge, tables, isSettled)
             : Attach(endpoint, port, bridge, tables));
         if (outcome == EndpointOutcome.Gone && port is not null)
             tables.Leaving(port.Index);
-        account.Endpoint(endpoint.Id, outcome, @interface);
+        report.Endpoint(endpoint.Id, outcome, @interface);
     }
 
     private (EndpointOutcome, string?) Attach(LocalEndpoint endpoint, Link? port, Link bridge, ForwardingTables tables)
@@ -63,7 +63,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         {
             if (port is not null && (port.LinkNetnsId is null || port.LinkNetnsId != _links.NetnsId(container)))
             {
-                if (!account.Mend(network.Name, $"delete bridge port {port.Name}, whose container now has another network namespace",
+                if (!report.Repair(network.Name, $"delete bridge port {port.Name}, whose container now has another network namespace",
                     () => _links.Delete(port.Index)))
                     return (EndpointOutcome.Failed, null);
                 port = null;
@@ -72,16 +72,16 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
             var insideLinks = new RouteLinks(inside);
             if (port is null)
             {
-                if (!account.Mend(network.Name, $"add endpoint {endpoint.Id} ({endpoint.HostInterface}) in {endpoint.Netns}",
+                if (!report.Repair(network.Name, $"add endpoint {endpoint.Id} ({endpoint.HostInterface}) in {endpoint.Netns}",
                     () => MakePair(endpoint, bridge, container, insideLinks)))
                     return (EndpointOutcome.Failed, null);
                 port = _links.Get(endpoint.HostInterface);
             }
             if (port is null || insideLinks.Get(port.Parent) is not { } peer)
                 return (EndpointOutcome.Failed, null);
-            var fine = MendPort(endpoint, port, bridge, tables);
-            fine &= MendInside(endpoint, container, inside, insideLinks, peer);
-            return (fine || account.DryRun ? EndpointOutcome.Ready : EndpointOutcome.Failed, peer.Name);
+            var fine = RepairPort(endpoint, port, bridge, tables);
+            fine &= RepairInside(endpoint, container, inside, insideLinks, peer);
+            return (fine || report.DryRun ? EndpointOutcome.Ready : EndpointOutcome.Failed, peer.Name);
         }
     }
 
@@ -101,7 +101,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         {
             if (endpoint.HandOver is not { } name)
                 return (EndpointOutcome.Gone, null);
-            if (!account.Mend(network.Name,
+            if (!report.Repair(network.Name,
                 $"add endpoint {endpoint.Id} ({endpoint.HostInterface}), for the container runtime to take over as {name}",
                 () => MakePairForRuntime(endpoint, name, bridge)))
                 return (EndpointOutcome.Failed, null);
@@ -109,7 +109,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         }
         if (port is null)
             return (EndpointOutcome.Failed, null);
-        if (!MendPort(endpoint, port, bridge, tables) && !account.DryRun)
+        if (!RepairPort(endpoint, port, bridge, tables) && !report.DryRun)
             return (EndpointOutcome.Failed, null);
         if (container is null || port.LinkNetnsId is null || port.LinkNetnsId != _links.NetnsId(container))
             return (EndpointOutcome.Pending, null);
@@ -118,8 +118,8 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
             return (EndpointOutcome.Pending, null);
         // The container follows the network's MTU, or larger packets would be dropped silently. One that chose a lower MTU keeps it.
         if (peer.Mtu > mtu || peer.Mtu == port.Mtu)
-            account.Send(network.Name, inside, [.. LinkDifference.Requests(peer, new LinkChange { Mtu = mtu })]);
-        if (!account.DryRun)
+            report.Send(network.Name, inside, [.. LinkDifference.Requests(peer, new LinkChange { Mtu = mtu })]);
+        if (!report.DryRun)
             AddRoutesBesideRuntime(endpoint, inside, peer.Index, isSettled);
         return (EndpointOutcome.Ready, peer.Name);
     }
@@ -181,10 +181,10 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
             RouteNeighbours.Replacing(new Neighbour(node.Index, address, endpoint.Mac, NeighbourState.Stale)).TrySend(socket);
     }
 
-    private bool MendPort(LocalEndpoint endpoint, Link port, Link bridge, ForwardingTables tables)
+    private bool RepairPort(LocalEndpoint endpoint, Link port, Link bridge, ForwardingTables tables)
     {
         tables.Local(endpoint.Mac, port.Index);
-        return account.Send(network.Name, socket, [.. LinkDifference.Requests(port, new LinkChange
+        return report.Send(network.Name, socket, [.. LinkDifference.Requests(port, new LinkChange
         {
             Master = bridge.Index,
             Mtu = mtu,
@@ -225,7 +225,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         IntroduceToNode(endpoint);
     }
 
-    private bool MendInside(LocalEndpoint endpoint, NetworkNamespace container, NetlinkSocket inside, RouteLinks insideLinks, Link peer)
+    private bool RepairInside(LocalEndpoint endpoint, NetworkNamespace container, NetlinkSocket inside, RouteLinks insideLinks, Link peer)
     {
         var addresses = new AddressTable();
         var families = Families(endpoint);
@@ -236,7 +236,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
             // Runtimes switch IPv6 off in containers of their own IPv4-only networks.
             foreach (var (name, value) in container.Run(
                 () => NamespaceSysctls.Different([($"net/ipv6/conf/{peer.Name}/disable_ipv6", "0"), .. ownLoopback])))
-                account.Mend(network.Name, $"set {name} = {value} in {endpoint.Netns}", () => container.SetSysctl(name, value));
+                report.Repair(network.Name, $"set {name} = {value} in {endpoint.Netns}", () => container.SetSysctl(name, value));
         }
         List<RouteRequest> requests = [.. LinkDifference.Requests(peer, new LinkChange { Mac = endpoint.Mac, Mtu = mtu, Up = true })];
         if (insideLinks.Get("lo") is { IsUp: false } loopback)
@@ -256,7 +256,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
                 present));
         var uplinks = Uplinks(families);
         requests.AddRange([.. egress.Missing(peer.Index, uplinks), .. egress.DefaultRoutes(peer.Index, uplinks)]);
-        if (!account.Send(network.Name, inside, requests))
+        if (!report.Send(network.Name, inside, requests))
             return false;
         egress.FollowOtherLinks(inside, peer.Index, uplinks, isStale: requests.Count > 0);
         return true;

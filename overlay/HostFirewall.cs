@@ -22,24 +22,24 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
     private bool _started;
 
     /// <summary>Deletes the rules of nodes that are not on this host, for a daemon that is not a member of a cluster.</summary>
-    internal void RemoveStale(Reconciliation account, NetworkNamespace host) => host.Run(() =>
+    internal void RemoveStale(Reconciliation report, NetworkNamespace host) => host.Run(() =>
     {
         using var route = NetlinkSocket.Open(NetlinkProtocol.Route);
         using var nft = NfTables.Open();
         var links = ReadLinks(route);
-        RemoveStaleTables(account, nft, owner => !IsPresent(owner, links));
-        ApplyIptables(account, host, nft, ReadLegacy(host), [], owner => !IsPresent(owner, links));
+        RemoveStaleTables(report, nft, owner => !IsPresent(owner, links));
+        ApplyIptables(report, host, nft, ReadLegacy(host), [], owner => !IsPresent(owner, links));
     });
 
     /// <param name="config">With the networks that this node can build.</param>
-    internal void Apply(Reconciliation account, OverlayConfig config, NetworkNamespace host) => host.Run(() =>
+    internal void Apply(Reconciliation report, OverlayConfig config, NetworkNamespace host) => host.Run(() =>
     {
         using var route = NetlinkSocket.Open(NetlinkProtocol.Route);
         using var nft = NfTables.Open();
         var (links, legacy, own) = (ReadLinks(route), ReadLegacy(host), config.NodeShortId);
         var egress = config.Networks.Where(network => network.HasTransit).ToList();
         var active = config.Cluster is not null || config.Networks.Count > 0;
-        if (!account.DryRun)
+        if (!report.DryRun)
         {
             _claim.Hold(own);
             // Later, an old table can only have come from a saved ruleset.
@@ -50,24 +50,24 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         var forwarding = new HostForwarding(links, new RouteNetconf(route).Forwarding(), Sysctl.Read,
             NeedOf(HostForwarding.All4, egress.Exists(network => network.Subnet4 is not null)),
             NeedOf(HostForwarding.All6, config.HostUsesIPv6 && egress.Exists(network => network.Subnet6 is not null)));
-        Write(account, forwarding.Disable);
+        Write(report, forwarding.Disable);
         var dockerBridges = ReadIptables(nft).Tables.Concat(legacy).SelectMany(filter => filter.Table.DockerBridges());
         // Several daemons on one host share the routes, which the last one removes.
         var hasTransits = egress.Count > 0 || links.Owners.Any(owner => owner != own);
         var rules = new HostRules(route, hasTransits, egress.Where(network => network.HostAccess)
             .SelectMany(network => new[] { network.Subnet4, network.Subnet6 }).OfType<IPNetwork>());
-        account.Send(Scope, route, rules.Difference());
+        report.Send(Scope, route, rules.Difference());
         var replies = new ReplyRoutes(route, hasTransits, rules);
-        if (!account.DryRun)
-            account.Send(Scope, route, replies.Difference());
+        if (!report.DryRun)
+            report.Send(Scope, route, replies.Difference());
         if (!active)
-            account.Remove(Scope, nft, HostTable.Name(own));
+            report.Remove(Scope, nft, HostTable.Name(own));
         // Without the table, forwarding would be on for everybody.
-        else if (ApplyTable(account, nft, replies.AddTo(new HostTable(config, links, forwarding, dockerBridges).Build())))
-            Write(account, forwarding.Enable);
-        RemoveStaleTables(account, nft, owner => owner != own && !IsPresent(owner, links));
+        else if (ApplyTable(report, nft, replies.AddTo(new HostTable(config, links, forwarding, dockerBridges).Build())))
+            Write(report, forwarding.Enable);
+        RemoveStaleTables(report, nft, owner => owner != own && !IsPresent(owner, links));
         var transit = TransitReconciler.OutsidePrefix + own;
-        ApplyIptables(account, host, nft, legacy,
+        ApplyIptables(report, host, nft, legacy,
             egress.Count == 0 ? [] : [new AcceptRule(own, transit, Inbound: false), new AcceptRule(own, transit, Inbound: true)],
             owner => owner == own || !IsPresent(owner, links));
         // After the table: conntrack's settings exist only once a rule uses it.
@@ -77,7 +77,7 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
             .. egress.Count > 0 ? NamespaceSysctls.HalfClosed.Concat(replies.Sysctls()) : [],
         ];
         foreach (var change in sysctls.Plan(SysctlOwner, minimums.Distinct().ToList()))
-            account.Mend(Scope, $"{(change.Restores ? "restore" : "set")} {change.Name} = {change.Value}", () => sysctls.Apply(change));
+            report.Repair(Scope, $"{(change.Restores ? "restore" : "set")} {change.Name} = {change.Value}", () => sysctls.Apply(change));
 
         HostForwarding.Need NeedOf(string sysctl, bool wanted) =>
             new(wanted, links.Owners.Any(owner => owner != own), sysctls.IsInherited(sysctl) && config.RestrictsInheritedForwarding);
@@ -98,9 +98,9 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
     }
 
     /// <summary>Links come and go, and following them is not a repair: it is not reported.</summary>
-    private static void Write(Reconciliation account, List<(string Name, string Value)> settings)
+    private static void Write(Reconciliation report, List<(string Name, string Value)> settings)
     {
-        foreach (var (name, value) in account.DryRun ? [] : settings)
+        foreach (var (name, value) in report.DryRun ? [] : settings)
         {
             try
             {
@@ -110,26 +110,26 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
             {
                 // Unless the link has just gone.
                 if (Sysctl.Read(name) is not null)
-                    account.Fail(Scope, $"set {name} = {value}", e.Message);
+                    report.Fail(Scope, $"set {name} = {value}", e.Message);
             }
         }
     }
 
     /// <returns>Whether the kernel has the table now.</returns>
-    private static bool ApplyTable(Reconciliation account, NfTables nft, OwnedTable table)
+    private static bool ApplyTable(Reconciliation report, NfTables nft, OwnedTable table)
     {
         if (table.Read(nft) is not { } there)
-            return account.Mend(Scope, $"set {table.Table}", () => table.Replace(nft));
+            return report.Repair(Scope, $"set {table.Table}", () => table.Replace(nft));
         there.SymmetricExceptWith(table.Elements);
         var what = $"update the sets of {table.Table}";
         return there.Count == 0 || (there.Any(element => element.Set == HostTable.Members)
-            ? account.Mend(Scope, what, Update)
-            : account.DryRun || account.Try(Scope, what, Update));
+            ? report.Repair(Scope, what, Update)
+            : report.DryRun || report.Try(Scope, what, Update));
 
         void Update() => table.Reconcile(nft, _ => table.Elements, write: true);
     }
 
-    private void ApplyIptables(Reconciliation account, NetworkNamespace host, NfTables nft,
+    private void ApplyIptables(Reconciliation report, NetworkNamespace host, NfTables nft,
         List<(NfFamily Family, FilterTable Table)> legacy,
         AcceptRule[] wanted, Func<string, bool> isRemovable)
     {
@@ -139,12 +139,12 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
             var (generation, tables) = ReadIptables(nft);
             if (tables.Find(filter => filter.Family == family).Table is { } table
                 && RulePlacement.Plan(table, wanted, isRemovable) is { IsEmpty: false } change)
-                account.Mend(Scope, Describe(change, family, "nft"), () => NftFilterTable.TryWrite(nft, family, change, generation));
+                report.Repair(Scope, Describe(change, family, "nft"), () => NftFilterTable.TryWrite(nft, family, change, generation));
         }
         foreach (var (family, table) in legacy)
         {
             if (RulePlacement.Plan(table, wanted, isRemovable) is { IsEmpty: false } change)
-                account.Mend(Scope, Describe(change, family, "legacy"),
+                report.Repair(Scope, Describe(change, family, "legacy"),
                     () => LegacyFilterTable.Write(host, family == NfFamily.IPv6, table, change));
         }
     }
@@ -170,12 +170,12 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         [.. from family in Families let table = read(family) where table is not null select (family, table)];
 
     /// <summary>A saved ruleset may bring back the table of a node that this host was before. It would drop our VXLAN.</summary>
-    private static void RemoveStaleTables(Reconciliation account, NfTables nft, Func<string, bool> isStale)
+    private static void RemoveStaleTables(Reconciliation report, NfTables nft, Func<string, bool> isStale)
     {
         foreach (var info in nft.Tables())
         {
             if (NodeTable().Match(info.Table.Name) is { Success: true } name && isStale(name.Groups["node"].Value))
-                account.Mend(Scope, $"delete stale {info.Table}", () => OwnedTable.Remove(nft, info.Table));
+                report.Repair(Scope, $"delete stale {info.Table}", () => OwnedTable.Remove(nft, info.Table));
         }
     }
 

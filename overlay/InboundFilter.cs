@@ -19,18 +19,18 @@ internal static class InboundFilter
     private static readonly NfTable Table = new(NfFamily.Netdev, "overlaynet-inbound");
 
     /// <summary>Call it before a blocked container's port is up.</summary>
-    internal static void Apply(Reconciliation account, OverlayNetwork network, NfTables kernel)
+    internal static void Apply(Reconciliation report, OverlayNetwork network, NfTables kernel)
     {
         if (network.Blocked is not { } block)
         {
-            account.Remove(network.Name, kernel, Table);
+            report.Remove(network.Name, kernel, Table);
             return;
         }
         // After a reset the client does not retransmit its SYN, which could arrive when the block has been lifted.
         var (resetting, dropping) = (Build(block, e => e.Reject(NfReject.TcpReset)), Build(block, e => e.Drop()));
         if (resetting.IsIn(kernel) || dropping.IsIn(kernel))
             return;
-        account.Mend(network.Name, $"set {Table}", () =>
+        report.Repair(network.Name, $"set {Table}", () =>
         {
             try
             {

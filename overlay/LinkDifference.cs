@@ -47,7 +47,7 @@ internal static class LinkDifference
         && Matches(actual.NeighbourSuppress, wanted.NeighbourSuppress) && Matches(actual.Hairpin, wanted.Hairpin)
         && Matches(actual.Isolated, wanted.Isolated);
 
-    // A kernel without VLAN filtering reports no default VLAN: nothing to mend there.
+    // A kernel without VLAN filtering reports no default VLAN: nothing to repair there.
     private static bool Satisfies(BridgeOptions? actual, BridgeOptions wanted) => actual is not null
         && Matches(actual.MulticastSnooping, wanted.MulticastSnooping) && Matches(actual.Stp, wanted.Stp)
         && Matches(actual.VlanFiltering, wanted.VlanFiltering)

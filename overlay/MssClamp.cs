@@ -11,14 +11,14 @@ internal static class MssClamp
 {
     private static readonly NfTable Table = new(NfFamily.Netdev, "overlaynet-mss");
 
-    internal static void Apply(Reconciliation account, OverlayNetwork network, NfTables kernel)
+    internal static void Apply(Reconciliation report, OverlayNetwork network, NfTables kernel)
     {
         if (network.PathMtu is not { } mtu)
         {
-            account.Remove(network.Name, kernel, Table);
+            report.Remove(network.Name, kernel, Table);
             return;
         }
-        account.Ensure(network.Name, kernel, new OwnedTable(Table).With(
+        report.Ensure(network.Name, kernel, new OwnedTable(Table).With(
             NfChain.Base("ingress", "filter", NfHook.NetdevIngress, NfPriority.Filter) with { Devices = [NetworkReconciler.VxlanName] },
             Rule($"segments fit {mtu} bytes", e => e.EtherType(TypeIPv4).TcpHandshake().FitTcpMss(mtu, ipv6: false)),
             Rule($"segments fit {mtu} bytes", e => e.EtherType(TypeIPv6).TcpHandshake().FitTcpMss(mtu, ipv6: true))));

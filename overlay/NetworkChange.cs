@@ -97,7 +97,7 @@ internal sealed class NetworkChange
 
     /// <summary>Writes what is new, then takes away what goes; what is gone already is fine.</summary>
     /// <returns>False when the network's own links are not there: it has to be compared as a whole.</returns>
-    internal bool Write(Reconciliation account, OverlayNetwork network, NetworkNamespace netns)
+    internal bool Write(Reconciliation report, OverlayNetwork network, NetworkNamespace netns)
     {
         if (_come.Count + _gone.Count + _left.Count + _vipsAdded.Count + _vipsRemoved.Count == 0)
             return true;
@@ -108,9 +108,9 @@ internal sealed class NetworkChange
         var ingress = network.Ingress is null ? 0 : links.Get(NetworkReconciler.IngressName)?.Index ?? 0;
         if (network.Ingress is not null && ingress == 0)
             return false;
-        account.Send(network.Name, socket, Additions(bridge.Index, vxlan.Index, ingress));
+        report.Send(network.Name, socket, Additions(bridge.Index, vxlan.Index, ingress));
         var ports = _left.Select(endpoint => links.Get(endpoint.HostInterface)).OfType<Link>();
-        account.SendRemovals(network.Name, socket,
+        report.SendRemovals(network.Name, socket,
             [.. Removals(bridge.Index, vxlan.Index, ingress), .. ports.Select(port => RouteLinks.Deleting(port.Index))]);
         return true;
     }

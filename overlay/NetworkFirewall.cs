@@ -11,15 +11,15 @@ internal static class NetworkFirewall
     private const string Uplink = TransitReconciler.InsideName;
     private static readonly NfTable Table = new(NfFamily.Inet, "overlaynet-egress");
 
-    internal static void Apply(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace netns)
+    internal static void Apply(Reconciliation report, OverlayConfig config, OverlayNetwork network, NetworkNamespace netns)
     {
         using var kernel = NfTables.Open(netns);
         if (!network.HasTransit && network.Ingress is null)
         {
-            account.Remove(network.Name, kernel, Table);
+            report.Remove(network.Name, kernel, Table);
             return;
         }
-        account.Ensure(network.Name, kernel, Guard(config, network)
+        report.Ensure(network.Name, kernel, Guard(config, network)
             .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter),
             [
                 .. network.Internal

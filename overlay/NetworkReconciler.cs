@@ -8,7 +8,7 @@ namespace OverlayNet.Overlay;
 /// <summary>Makes one network's namespace on this node as desired: bridge, VXLAN device, the node's own link, routes, tables.</summary>
 /// <param name="tunnel">The tunnel's namespace; an encrypted network comes here only with one.</param>
 /// <param name="nft">The nftables socket of the network's namespace.</param>
-internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace host,
+internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig config, OverlayNetwork network, NetworkNamespace host,
     NetworkNamespace netns, NetworkNamespace? tunnel, LingeringSocket nft)
 {
     internal const string BridgeName = "br0", VxlanName = "vx0",
@@ -58,9 +58,9 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var links = new RouteLinks(socket);
-        if (!OwnedNamespace.Claim(account, socket, network.Netns, _mark))
+        if (!OwnedNamespace.Claim(report, socket, network.Netns, _mark))
             return;
-        MendSysctls(NamespaceSysctls.Network);
+        RepairSysctls(NamespaceSysctls.Network);
         if (Ensure(socket, links, BridgeName, WantedBridge(), () => links.Add(NewBridge()), "bridge") is not { } bridge
             || !RemoveOtherVxlan(links)
             || Ensure(socket, links, VxlanName, WantedTunnel(bridge.Index), () => AddVxlan(), "vxlan") is not { } vxlan)
@@ -71,27 +71,27 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         var vipLink = EnsureOwn(socket, links, bridge, tables, network.VipMac, VipName, VipPortName, VipPort);
         if (!linksOnly && config.FiltersAddresses)
         {
-            account.Try(network.Name, "set the filter for reused addresses",
-                () => nft.Use(netns, kernel => InboundFilter.Apply(account, network, kernel)));
-            account.Try(network.Name, "limit TCP segments", () => nft.Use(netns, kernel => MssClamp.Apply(account, network, kernel)));
-            account.Try(network.Name, "set the anti-spoofing address filter", () => nft.Use(netns,
-                kernel => AddressFilter.Apply(account, config, network, links.Dump().Select(link => link.Name).ToHashSet(), kernel)));
+            report.Try(network.Name, "set the filter for reused addresses",
+                () => nft.Use(netns, kernel => InboundFilter.Apply(report, network, kernel)));
+            report.Try(network.Name, "limit TCP segments", () => nft.Use(netns, kernel => MssClamp.Apply(report, network, kernel)));
+            report.Try(network.Name, "set the anti-spoofing address filter", () => nft.Use(netns,
+                kernel => AddressFilter.Apply(report, config, network, links.Dump().Select(link => link.Name).ToHashSet(), kernel)));
         }
         // Before the link to the host, so that nothing leaves unfiltered.
         if (!linksOnly)
-            account.Try(network.Name, "set the packet filter", () => NetworkFirewall.Apply(account, config, network, netns));
-        new EndpointReconciler(account, config, network, _mark, _mtu, socket, FilterPort).Run(bridge, tables, linksOnly);
-        var transit = new TransitReconciler(account, config, network, _mark, host, netns, _mtu).Run(socket, links);
+            report.Try(network.Name, "set the packet filter", () => NetworkFirewall.Apply(report, config, network, netns));
+        new EndpointReconciler(report, config, network, _mark, _mtu, socket, FilterPort).Run(bridge, tables, linksOnly);
+        var transit = new TransitReconciler(report, config, network, _mark, host, netns, _mtu).Run(socket, links);
         string?[] addressed =
             [BridgeName, nodeLink?.Name, ingress?.Name, vipLink?.Name, transit is null ? null : TransitReconciler.InsideName];
-        MendSysctls(addressed.OfType<string>().SelectMany(NamespaceSysctls.AddressedLink));
+        RepairSysctls(addressed.OfType<string>().SelectMany(NamespaceSysctls.AddressedLink));
         EnsureAddresses(socket, bridge, nodeLink, ingress, transit);
         if (linksOnly)
             return;
         EnsureTables(socket, bridge.Index, tables);
-        new PeerLinkReconciler(account, network, netns, tunnel).Run();
+        new PeerLinkReconciler(report, network, netns, tunnel).Run();
         // Not before: connection tracking comes with the first rule that uses it.
-        MendSysctls(Sysctl.ForNat);
+        RepairSysctls(Sysctl.ForNat);
     }
 
     /// <summary>Attaches some containers to a network that is in place.</summary>
@@ -103,18 +103,18 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         if (links.Get(BridgeName) is not { } bridge || links.Get(VxlanName) is not { } vxlan)
             return false;
         var tables = new ForwardingTables(bridge.Index, vxlan.Index);
-        var reconciler = new EndpointReconciler(account, config, network, _mark, _mtu, socket, FilterPort);
+        var reconciler = new EndpointReconciler(report, config, network, _mark, _mtu, socket, FilterPort);
         foreach (var endpoint in endpoints)
             reconciler.Run(endpoint, links.Get(endpoint.HostInterface), bridge, tables);
-        account.Send(network.Name, socket, tables.Difference([], []));
+        report.Send(network.Name, socket, tables.Difference([], []));
         // For the host's routes to them.
-        new TransitReconciler(account, config, network, _mark, host, netns, _mtu).Run(socket, links);
+        new TransitReconciler(report, config, network, _mark, host, netns, _mtu).Run(socket, links);
         return true;
     }
 
     private void FilterPort(LocalEndpoint endpoint)
     {
-        if (config.FiltersAddresses && !account.DryRun)
+        if (config.FiltersAddresses && !report.DryRun)
             nft.Use(netns, kernel => AddressFilter.AddPort(endpoint, kernel));
     }
 
@@ -138,7 +138,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
             && (network.Encrypted ? present.LinkNetnsId == links.NetnsId(tunnel!) : config.UnderlayAddress.Equals(seen.Local)))
             return true;
         var settings = present.Vxlan is { } other ? $"VNI {other.Vni}, port {other.Port}, local {other.Local}" : $"kind {present.Kind}";
-        return account.Mend(network.Name,
+        return report.Repair(network.Name,
             $"delete link {VxlanName}, which has the wrong settings ({settings})", () => links.Delete(present.Index));
     }
 
@@ -169,18 +169,18 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         var link = links.Get(name);
         if (link is not null && link.Kind != kind)
         {
-            if (!account.Mend(network.Name, $"delete {link.Kind} {name}, which should be a {kind}", () => links.Delete(link.Index)))
+            if (!report.Repair(network.Name, $"delete {link.Kind} {name}, which should be a {kind}", () => links.Delete(link.Index)))
                 return null;
             link = null;
         }
         if (link is null)
         {
-            if (!account.Mend(network.Name, $"add {kind} {name}", make))
+            if (!report.Repair(network.Name, $"add {kind} {name}", make))
                 return null;
             link = links.Get(name);
         }
         if (link is not null)
-            account.Send(network.Name, socket, [.. LinkDifference.Requests(link, wanted)]);
+            report.Send(network.Name, socket, [.. LinkDifference.Requests(link, wanted)]);
         return link;
     }
 
@@ -191,24 +191,24 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         if (wantedMac is not { } mac)
         {
             if (links.Get(name) is { } stale)
-                account.Mend(network.Name, $"delete link {name}", () => links.Delete(stale.Index));
+                report.Repair(network.Name, $"delete link {name}", () => links.Delete(stale.Index));
             return null;
         }
         var pair = new VethSpec { Name = name, Mac = mac, Mtu = _mtu, PeerName = portName, PeerMtu = _mtu };
         var link = Ensure(socket, links, name, new LinkChange { Mac = mac, Mtu = _mtu, Up = true }, () => links.Add(pair), "veth");
         if (link is null || links.Get(portName) is not { Kind: "veth" } port)
             return null;
-        account.Send(network.Name, socket,
+        report.Send(network.Name, socket,
             [.. LinkDifference.Requests(port, new LinkChange { Master = bridge.Index, Mtu = _mtu, Up = true, Port = portOptions })]);
         tables.Local(mac, port.Index);
         return link;
     }
 
-    private void MendSysctls(IEnumerable<(string Name, string Value)> wanted)
+    private void RepairSysctls(IEnumerable<(string Name, string Value)> wanted)
     {
         var different = netns.Run(() => NamespaceSysctls.Different(wanted));
         foreach (var (name, value) in different)
-            account.Mend(network.Name, $"set {name} = {value}", () => netns.SetSysctl(name, value));
+            report.Repair(network.Name, $"set {name} = {value}", () => netns.SetSysctl(name, value));
     }
 
     private void EnsureAddresses(NetlinkSocket socket, Link bridge, Link? nodeLink, Link? ingress, Transit? transit)
@@ -259,11 +259,11 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
                     .Select(to => new Route { Destination = to, Gateway = outside, Interface = transit.Interface }));
             }
         }
-        account.Send(network.Name, socket, addresses.Difference(new RouteAddresses(socket).Dump(), ours));
+        report.Send(network.Name, socket, addresses.Difference(new RouteAddresses(socket).Dump(), ours));
         var present = new RouteRoutes(socket).Dump();
-        account.Send(network.Name, socket, RouteTable.Difference(routes, present, ours));
+        report.Send(network.Name, socket, RouteTable.Difference(routes, present, ours));
         if (ingress is not null)
-            account.Send(network.Name, socket, IngressRoutes.Difference(network, ingress.Index, present, new RouteRules(socket).Dump()));
+            report.Send(network.Name, socket, IngressRoutes.Difference(network, ingress.Index, present, new RouteRules(socket).Dump()));
     }
 
     private void EnsureTables(NetlinkSocket socket, int bridge, ForwardingTables tables)
@@ -272,7 +272,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
             tables.Remote(remote);
         foreach (var extra in network.ExtraNeighbours)
             tables.Extra(extra);
-        account.Send(network.Name, socket, tables.Difference(new RouteFdb(socket).Dump(), new RouteNeighbours(socket).Dump(bridge)));
+        report.Send(network.Name, socket, tables.Difference(new RouteFdb(socket).Dump(), new RouteNeighbours(socket).Dump(bridge)));
     }
 
     // Every namespace's loopback link has index 1.

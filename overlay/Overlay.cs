@@ -62,10 +62,10 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     /// <exception cref="KernelException">The host's rules cannot be read.</exception>
     public ApplyReport RemoveStaleRules()
     {
-        var account = new Reconciliation(dryRun: false);
+        var report = new Reconciliation(dryRun: false);
         using var host = OpenHost();
-        _firewall.RemoveStale(account, host);
-        return account.Report;
+        _firewall.RemoveStale(report, host);
+        return report.Report;
     }
 
     /// <summary>Lets go of the namespaces; the networks go on.</summary>
@@ -83,43 +83,43 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
 
     private ApplyReport Pass(OverlayConfig config, bool dryRun)
     {
-        var account = new Reconciliation(dryRun);
+        var report = new Reconciliation(dryRun);
         using var host = OpenHost();
-        MendTunnel(config, host, account);
-        var desired = Accepted(config, account);
+        RepairTunnel(config, host, report);
+        var desired = Accepted(config, report);
         if (!dryRun && !_hasApplied)
-            ReleaseDetached(config, account);
-        RemoveStale(config, desired, account);
-        ApplyHost(config, desired, host, account);
-        Announce(desired, account);
+            ReleaseDetached(config, report);
+        RemoveStale(config, desired, report);
+        ApplyHost(config, desired, host, report);
+        Announce(desired, report);
         foreach (var network in desired)
-            account.Try(network.Name, $"apply network {network.Name}", () => Compare(account, config, network, host));
+            report.Try(network.Name, $"apply network {network.Name}", () => Compare(report, config, network, host));
         if (!dryRun)
             ReleaseContainers(desired);
-        return account.Report;
+        return report.Report;
     }
 
-    private void ReleaseDetached(OverlayConfig config, Reconciliation account)
+    private void ReleaseDetached(OverlayConfig config, Reconciliation report)
     {
         _hasApplied = true;
         var attached = config.Networks.SelectMany(network => network.Endpoints).ToList();
         foreach (var name in NamedNamespaces.List().Where(name => name.StartsWith(NamePrefix(config), StringComparison.Ordinal)))
         {
             if (MarkOf(name) is { } mark && mark.Cluster == config.ClusterId && mark.Node == config.NodeId)
-                account.Try(mark.Network, "clean detached containers", () => DetachedContainers.Release(name, attached));
+                report.Try(mark.Network, "clean detached containers", () => DetachedContainers.Release(name, attached));
         }
     }
 
-    private void Announce(List<OverlayNetwork> networks, Reconciliation account)
+    private void Announce(List<OverlayNetwork> networks, Reconciliation report)
     {
-        foreach (var network in account.DryRun ? [] : networks)
-            account.Try(network.Name, "announce new addresses", () => _announcer.Announce(network, _held.GetValueOrDefault(network.Netns)));
+        foreach (var network in report.DryRun ? [] : networks)
+            report.Try(network.Name, "announce new addresses", () => _announcer.Announce(network, _held.GetValueOrDefault(network.Netns)));
     }
 
-    private void Compare(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace host)
+    private void Compare(Reconciliation report, OverlayConfig config, OverlayNetwork network, NetworkNamespace host)
     {
-        if (OpenNetns(network.Netns, network.Name, account) is { } netns)
-            new NetworkReconciler(account, config, network, host, netns, _tunnelNetns, NftOf(network)).Run();
+        if (OpenNetns(network.Netns, network.Name, report) is { } netns)
+            new NetworkReconciler(report, config, network, host, netns, _tunnelNetns, NftOf(network)).Run();
     }
 
     private LingeringSocket NftOf(OverlayNetwork network) =>
@@ -127,35 +127,35 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
 
     private ApplyReport Change(OverlayConfig before, OverlayConfig after, OverlayScope compare)
     {
-        var account = new Reconciliation(dryRun: false);
+        var report = new Reconciliation(dryRun: false);
         using var host = OpenHost();
         var old = before.Networks.ToDictionary(network => network.Netns);
         if (compare.Host || before.Tunnel != after.Tunnel
             || after.Networks.Any(network => network.Encrypted && network.Mtu != old.GetValueOrDefault(network.Netns)?.Mtu))
-            MendTunnel(after, host, account);
-        var desired = Accepted(after, account);
+            RepairTunnel(after, host, report);
+        var desired = Accepted(after, report);
         // All of a network but its endpoints may concern the host, too.
         if (compare.Host || old.Count != desired.Count || before.Tunnel?.Netns != after.Tunnel?.Netns || before.Cluster != after.Cluster
             || before.TunnelOnly != after.TunnelOnly
             || !desired.All(network => old.TryGetValue(network.Netns, out var was) && NetworkChange.IsOfEndpoints(was, network)))
         {
-            RemoveStale(after, desired, account);
-            ApplyHost(after, desired, host, account);
+            RemoveStale(after, desired, report);
+            ApplyHost(after, desired, host, report);
         }
-        Announce(desired, account);
+        Announce(desired, report);
         foreach (var network in desired)
         {
-            account.Try(network.Name, $"apply network {network.Name}", () =>
+            report.Try(network.Name, $"apply network {network.Name}", () =>
             {
                 if (compare.Networks.Contains(network.Name) || !old.TryGetValue(network.Netns, out var was)
-                    || !TryChange(account, after, was, network, host, compare.Links.Contains(network.Name)))
-                    Compare(account, after, network, host);
+                    || !TryChange(report, after, was, network, host, compare.Links.Contains(network.Name)))
+                    Compare(report, after, network, host);
                 else if (before.TunnelOnly != after.TunnelOnly)
-                    NetworkFirewall.Apply(account, after, network, _held[network.Netns]);
+                    NetworkFirewall.Apply(report, after, network, _held[network.Netns]);
             });
         }
         ReleaseContainers(desired);
-        return account.Report;
+        return report.Report;
     }
 
     /// <summary>Routing rules do not go with a link, so they are removed from the containers that have left a network.</summary>
@@ -179,7 +179,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     }
 
     /// <returns>False when the network has to be compared entirely.</returns>
-    private bool TryChange(Reconciliation account, OverlayConfig config, OverlayNetwork was, OverlayNetwork network, NetworkNamespace host,
+    private bool TryChange(Reconciliation report, OverlayConfig config, OverlayNetwork was, OverlayNetwork network, NetworkNamespace host,
         bool compareLinks)
     {
         if (!_held.TryGetValue(network.Netns, out var netns))
@@ -191,36 +191,36 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
             if (config.FiltersAddresses && !change.IsEmpty
                 && !NftOf(network).Use(netns, kernel => AddressFilter.TryChange(config, network, change, kernel)))
                 return false;
-            if (!change.Write(account, network, netns))
+            if (!change.Write(report, network, netns))
                 return false;
             if (config.FiltersAddresses && change.Left.Count > 0)
                 NftOf(network).Use(netns, kernel => AddressFilter.RemovePorts(change.Left, kernel));
             if (!was.PeerLinks.SequenceEqual(network.PeerLinks))
-                new PeerLinkReconciler(account, network, netns, _tunnelNetns).Run();
+                new PeerLinkReconciler(report, network, netns, _tunnelNetns).Run();
             if (change.Left.Count > 0 && network.HostAccess)
-                TransitReconciler.ForgetContainers(account, config, network, host, change.Left);
+                TransitReconciler.ForgetContainers(report, config, network, host, change.Left);
             if (change.Arrived.Count > 0
-                && !new NetworkReconciler(account, config, network, host, netns, _tunnelNetns, NftOf(network)).Attach(change.Arrived))
+                && !new NetworkReconciler(report, config, network, host, netns, _tunnelNetns, NftOf(network)).Attach(change.Arrived))
                 return false;
         }
         if (!compareLinks)
             return true;
-        var found = account.Count;
-        new NetworkReconciler(account, config, network, host, netns, _tunnelNetns, NftOf(network)).Run(linksOnly: true);
-        return account.Count == found;
+        var found = report.Count;
+        new NetworkReconciler(report, config, network, host, netns, _tunnelNetns, NftOf(network)).Run(linksOnly: true);
+        return report.Count == found;
     }
 
     private NetworkNamespace OpenHost() => hostPath is null ? NetworkNamespace.OpenHost() : NetworkNamespace.Open(hostPath);
 
     /// <summary>A namespace of ours, by its name, by what is held of it, or a new one.</summary>
-    private NetworkNamespace? OpenNetns(string name, string scope, Reconciliation account)
+    private NetworkNamespace? OpenNetns(string name, string scope, Reconciliation report)
     {
         if (!NamedNamespaces.Exists(name))
         {
-            var mended = _held.TryGetValue(name, out var nameless)
-                ? account.Mend(scope, $"restore the name of network namespace {name}", () => NamedNamespaces.Pin(name, nameless))
-                : account.Mend(scope, $"create network namespace {name}", () => NamedNamespaces.Create(name));
-            if (!mended)
+            var repaired = _held.TryGetValue(name, out var nameless)
+                ? report.Repair(scope, $"restore the name of network namespace {name}", () => NamedNamespaces.Pin(name, nameless))
+                : report.Repair(scope, $"create network namespace {name}", () => NamedNamespaces.Create(name));
+            if (!repaired)
                 return null;
         }
         Release(name);
@@ -233,29 +233,29 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
             netns.Dispose();
     }
 
-    private void MendTunnel(OverlayConfig config, NetworkNamespace host, Reconciliation account)
+    private void RepairTunnel(OverlayConfig config, NetworkNamespace host, Reconciliation report)
     {
         _tunnelNetns = null;
         if (config.Tunnel is not { } tunnel)
             return;
-        account.Try(TunnelReconciler.Scope, "set up the WireGuard tunnel", () =>
+        report.Try(TunnelReconciler.Scope, "set up the WireGuard tunnel", () =>
         {
             // A device that fails takes no network down: its namespace lets nothing out.
-            _tunnelNetns = OpenNetns(tunnel.Netns, TunnelReconciler.Scope, account);
+            _tunnelNetns = OpenNetns(tunnel.Netns, TunnelReconciler.Scope, report);
             if (_tunnelNetns is not null
-                && !new TunnelReconciler(account, config, _tunnel, host, _tunnelNetns, (time ?? TimeProvider.System).GetUtcNow()).Run())
+                && !new TunnelReconciler(report, config, _tunnel, host, _tunnelNetns, (time ?? TimeProvider.System).GetUtcNow()).Run())
                 _tunnelNetns = null;
         });
         _tunnel = tunnel;
     }
 
-    private List<OverlayNetwork> Accepted(OverlayConfig config, Reconciliation account)
+    private List<OverlayNetwork> Accepted(OverlayConfig config, Reconciliation report)
     {
         List<OverlayNetwork> accepted = [];
         foreach (var network in config.Networks)
         {
             if (network.Encrypted && _tunnelNetns is null)
-                account.Fail(network.Name, $"apply network {network.Name}",
+                report.Fail(network.Name, $"apply network {network.Name}",
                     "this node has no WireGuard tunnel, and an --encrypted network never sends unencrypted traffic; " +
                         "check 'overlaynet status'");
             else
@@ -265,7 +265,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     }
 
     /// <summary>Networks of this node that are not desired any more. A namespace that cannot be looked into is left alone.</summary>
-    private void RemoveStale(OverlayConfig config, List<OverlayNetwork> desired, Reconciliation account)
+    private void RemoveStale(OverlayConfig config, List<OverlayNetwork> desired, Reconciliation report)
     {
         var wanted = desired.Select(network => network.Netns).Append(config.Tunnel?.Netns).ToHashSet();
         var prefix = NamePrefix(config);
@@ -273,7 +273,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
             name => name.StartsWith(prefix, StringComparison.Ordinal) && !wanted.Contains(name)))
         {
             if (MarkOf(name) is { } mark && mark.Cluster == config.ClusterId && mark.Node == config.NodeId)
-                account.Mend(mark.Network, $"delete network namespace {name}, which OverlayNet no longer needs", () => Remove(name));
+                report.Repair(mark.Network, $"delete network namespace {name}, which OverlayNet no longer needs", () => Remove(name));
         }
     }
 
@@ -309,7 +309,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         NamedNamespaces.Delete(name);
     }
 
-    private void ApplyHost(OverlayConfig config, List<OverlayNetwork> desired, NetworkNamespace host, Reconciliation account) =>
-        account.Try(HostFirewall.Scope, "set the host's firewall",
-            () => _firewall.Apply(account, config with { Networks = desired }, host));
+    private void ApplyHost(OverlayConfig config, List<OverlayNetwork> desired, NetworkNamespace host, Reconciliation report) =>
+        report.Try(HostFirewall.Scope, "set the host's firewall",
+            () => _firewall.Apply(report, config with { Networks = desired }, host));
 }

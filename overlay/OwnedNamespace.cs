@@ -12,21 +12,21 @@ internal static class OwnedNamespace
     internal static bool IsKernelsOwn(Link link) => link.Kind is null || FallbackKinds.Contains(link.Kind);
 
     /// <summary>Refuses a namespace that somebody else marked or filled; marks a fresh one.</summary>
-    internal static bool Claim(Reconciliation account, NetlinkSocket socket, string name, OwnershipMark mark)
+    internal static bool Claim(Reconciliation report, NetlinkSocket socket, string name, OwnershipMark mark)
     {
         var links = new RouteLinks(socket);
         if (links.Get("lo") is not { } loopback)
             return false;
         if (loopback.Alias == mark.ToString())
         {
-            account.Send(mark.Network, socket, [.. LinkDifference.Requests(loopback, new LinkChange { Up = true })]);
+            report.Send(mark.Network, socket, [.. LinkDifference.Requests(loopback, new LinkChange { Up = true })]);
             return true;
         }
         // Ours may have died between making the namespace and marking it; then nothing is in it yet.
         if (loopback.Alias is null && links.Dump().All(IsKernelsOwn))
-            return account.Send(mark.Network, socket,
+            return report.Send(mark.Network, socket,
                 [.. LinkDifference.Requests(loopback, new LinkChange { Alias = mark.ToString(), Up = true })]);
-        account.Fail(mark.Network, $"use network namespace {name}",
+        report.Fail(mark.Network, $"use network namespace {name}",
             loopback.Alias is null
                 ? "the namespace has interfaces and was not created by OverlayNet: remove it (ip netns del) or rename the network"
                 : $"the namespace belongs to another cluster or node: its owner mark is '{loopback.Alias}', not '{mark}'");

@@ -12,8 +12,8 @@ internal static class PeerFirewall
 
     /// <summary>In the tunnel's namespace. WireGuard has checked the source addresses.</summary>
     /// <returns>False when the filter is needed and not there.</returns>
-    internal static bool Tunnel(Reconciliation account, TunnelConfig tunnel, NetworkNamespace netns) =>
-        Apply(account, TunnelReconciler.Scope, netns, tunnel.Strangers.Count == 0 ? null : new OwnedTable(Table)
+    internal static bool Tunnel(Reconciliation report, TunnelConfig tunnel, NetworkNamespace netns) =>
+        Apply(report, TunnelReconciler.Scope, netns, tunnel.Strangers.Count == 0 ? null : new OwnedTable(Table)
             .With(NfChain.Base("input", "filter", NfHook.Input, NfPriority.Filter, NfVerdictCode.Drop),
             [
                 Rule("this cluster", e => e.From(tunnel.Prefix).Accept()),
@@ -28,8 +28,8 @@ internal static class PeerFirewall
 
     /// <summary>In a network's namespace.</summary>
     /// <inheritdoc cref="Tunnel"/>
-    internal static bool Links(Reconciliation account, OverlayNetwork network, NetworkNamespace netns) =>
-        Apply(account, network.Name, netns, network.PeerLinks.Count == 0 ? null : new OwnedTable(Table)
+    internal static bool Links(Reconciliation report, OverlayNetwork network, NetworkNamespace netns) =>
+        Apply(report, network.Name, netns, network.PeerLinks.Count == 0 ? null : new OwnedTable(Table)
             .With(NfChain.Base("prerouting", "filter", NfHook.PreRouting, NfPriority.Raw),
             [
                 .. network.PeerLinks.SelectMany(link => link.Theirs.Zip(link.Ours, (theirs, ours) => Rule($"{link.Name} to {ours}",
@@ -52,11 +52,11 @@ internal static class PeerFirewall
         select Rule($"segments fit {link.Name}", e => (isInbound ? e.MatchInputInterface(link.Name) : e.MatchOutputInterface(link.Name))
             .Family(isIPv6).FitTcpMss(link.Mtu, isIPv6));
 
-    private static bool Apply(Reconciliation account, string scope, NetworkNamespace netns, OwnedTable? table)
+    private static bool Apply(Reconciliation report, string scope, NetworkNamespace netns, OwnedTable? table)
     {
         using var kernel = NfTables.Open(netns);
         if (table is null)
-            account.Remove(scope, kernel, Table);
-        return table is null || account.Ensure(scope, kernel, table);
+            report.Remove(scope, kernel, Table);
+        return table is null || report.Ensure(scope, kernel, table);
     }
 }

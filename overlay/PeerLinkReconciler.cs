@@ -6,7 +6,7 @@ namespace OverlayNet.Overlay;
 
 /// <summary>Makes a network's links to other clusters as desired.</summary>
 /// <param name="tunnel">The tunnel's namespace; null: there is none, and so no link.</param>
-internal sealed class PeerLinkReconciler(Reconciliation account, OverlayNetwork network, NetworkNamespace netns, NetworkNamespace? tunnel)
+internal sealed class PeerLinkReconciler(Reconciliation report, OverlayNetwork network, NetworkNamespace netns, NetworkNamespace? tunnel)
 {
     internal void Run()
     {
@@ -17,13 +17,13 @@ internal sealed class PeerLinkReconciler(Reconciliation account, OverlayNetwork 
             return;
         foreach (var link in present.Where(link => tunnel is null || link.LinkNetnsId != links.NetnsId(tunnel)
             || !network.PeerLinks.Any(wanted => wanted.Name == link.Name && wanted.Port == link.Vxlan?.Port)))
-            account.Mend(network.Name, $"delete link {link.Name}", () => links.Delete(link.Index));
-        if (!PeerFirewall.Links(account, network, netns) || tunnel is null)
+            report.Repair(network.Name, $"delete link {link.Name}", () => links.Delete(link.Index));
+        if (!PeerFirewall.Links(report, network, netns) || tunnel is null)
             return;
         foreach (var wanted in network.PeerLinks)
         {
-            if (links.Get(wanted.Name) is not null || account.Mend(network.Name, $"add vxlan {wanted.Name}", () => Add(wanted)))
-                Mend(socket, links.Require(wanted.Name), wanted);
+            if (links.Get(wanted.Name) is not null || report.Repair(network.Name, $"add vxlan {wanted.Name}", () => Add(wanted)))
+                Repair(socket, links.Require(wanted.Name), wanted);
         }
     }
 
@@ -45,13 +45,13 @@ internal sealed class PeerLinkReconciler(Reconciliation account, OverlayNetwork 
         });
     }
 
-    private void Mend(NetlinkSocket socket, Link link, PeerLink wanted)
+    private void Repair(NetlinkSocket socket, Link link, PeerLink wanted)
     {
         // A smaller link would lose its IPv6 addresses. The route's MTU and the MSS of TCP can go lower.
         var mtu = Math.Max(wanted.Mtu, OverlayMtu.MinIPv6);
-        account.Send(network.Name, socket, [.. LinkDifference.Requests(link, new LinkChange { Up = true, Mac = wanted.Mac, Mtu = mtu })]);
+        report.Send(network.Name, socket, [.. LinkDifference.Requests(link, new LinkChange { Up = true, Mac = wanted.Mac, Mtu = mtu })]);
         foreach (var (name, value) in netns.Run(() => NamespaceSysctls.Different(NamespaceSysctls.AddressedLink(link.Name))))
-            account.Mend(network.Name, $"set {name} = {value}", () => netns.SetSysctl(name, value));
+            report.Repair(network.Name, $"set {name} = {value}", () => netns.SetSysctl(name, value));
         var (addresses, routes) = (new AddressTable(), new List<Route>());
         foreach (var own in wanted.Addresses)
         {
@@ -59,9 +59,9 @@ internal sealed class PeerLinkReconciler(Reconciliation account, OverlayNetwork 
             addresses.Want(link.Index, own, theirs.PrefixLength);
             routes.Add(new Route { Destination = theirs, Interface = link.Index, Source = own, Mtu = own.IsIPv6() ? null : wanted.Mtu });
         }
-        account.Send(network.Name, socket, addresses.Difference(new RouteAddresses(socket).Dump(link.Index), [link.Index]));
-        account.Send(network.Name, socket, RouteTable.Difference(routes, new RouteRoutes(socket).Dump(link.Index), [link.Index]));
-        account.Send(network.Name, socket, [.. Vteps(socket, link.Index, wanted), .. Neighbours(socket, link.Index, wanted)]);
+        report.Send(network.Name, socket, addresses.Difference(new RouteAddresses(socket).Dump(link.Index), [link.Index]));
+        report.Send(network.Name, socket, RouteTable.Difference(routes, new RouteRoutes(socket).Dump(link.Index), [link.Index]));
+        report.Send(network.Name, socket, [.. Vteps(socket, link.Index, wanted), .. Neighbours(socket, link.Index, wanted)]);
     }
 
     private IEnumerable<RouteRequest> Vteps(NetlinkSocket socket, int link, PeerLink wanted)

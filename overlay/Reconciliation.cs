@@ -4,7 +4,7 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Overlay;
 
 /// <summary>
-/// One pass over desired state and kernel: differences go through here, which mends them (or only names them, in a
+/// One pass over desired state and kernel: differences go through here, which repairs them (or only names them, in a
 /// plan) and keeps the account. A refusal of the kernel is one error in the account, never the end of the pass.
 /// </summary>
 internal sealed class Reconciliation(bool dryRun)
@@ -22,9 +22,9 @@ internal sealed class Reconciliation(bool dryRun)
 
     internal ApplyReport Report => new() { Changes = _changes, Errors = _errors, Endpoints = _endpoints };
 
-    /// <summary>Mends one difference.</summary>
+    /// <summary>Repairs one difference.</summary>
     /// <returns>False when it was refused, or in a plan.</returns>
-    internal bool Mend(string network, string what, Action action)
+    internal bool Repair(string network, string what, Action action)
     {
         _changes.Add(new OverlayChange(network, what));
         return !dryRun && Try(network, what, action);

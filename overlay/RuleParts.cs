@@ -89,13 +89,13 @@ internal static class RuleParts
 
     /// <summary>Makes the kernel's table this one.</summary>
     /// <returns>Whether the kernel has it now.</returns>
-    internal static bool Ensure(this Reconciliation account, string scope, NfTables kernel, OwnedTable table) =>
-        table.IsIn(kernel) || account.Mend(scope, $"set {table.Table}", () => table.Replace(kernel));
+    internal static bool Ensure(this Reconciliation report, string scope, NfTables kernel, OwnedTable table) =>
+        table.IsIn(kernel) || report.Repair(scope, $"set {table.Table}", () => table.Replace(kernel));
 
-    internal static void Remove(this Reconciliation account, string scope, NfTables kernel, NfTable table)
+    internal static void Remove(this Reconciliation report, string scope, NfTables kernel, NfTable table)
     {
         if (OwnedTable.Exists(kernel, table))
-            account.Mend(scope, $"delete {table}", () => OwnedTable.Remove(kernel, table));
+            report.Repair(scope, $"delete {table}", () => OwnedTable.Remove(kernel, table));
     }
 
     private static NfExpressions HasBits(this NfExpressions e, NfCt key, uint bits, bool any) => e.Ct(key, 0)

@@ -7,7 +7,7 @@ namespace OverlayNet.Overlay;
 
 /// <summary>The link that leads a network outside through its host; internal networks have none.</summary>
 /// <param name="mtu">The network's, for the host's routes into it.</param>
-internal sealed class TransitReconciler(Reconciliation account, OverlayConfig config, OverlayNetwork network, OwnershipMark mark,
+internal sealed class TransitReconciler(Reconciliation report, OverlayConfig config, OverlayNetwork network, OwnershipMark mark,
     NetworkNamespace host, NetworkNamespace netns, int mtu)
 {
     internal const string InsideName = "up0";
@@ -31,7 +31,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         if (!network.HasTransit)
         {
             if (inside is not null)
-                account.Mend(network.Name, $"delete link {InsideName}, because an --internal network has no link to the host",
+                report.Repair(network.Name, $"delete link {InsideName}, because an --internal network has no link to the host",
                     () => links.Delete(inside.Index));
             return null;
         }
@@ -41,12 +41,12 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         if (inside is not null
             && (inside.LinkNetnsId is null || inside.LinkNetnsId != links.NetnsId(host) || hostLinks.Get(inside.Parent)?.Name != name))
         {
-            account.Mend(network.Name, $"delete link {InsideName} that does not lead to the host", () => links.Delete(inside.Index));
+            report.Repair(network.Name, $"delete link {InsideName} that does not lead to the host", () => links.Delete(inside.Index));
             inside = links.Get(InsideName);
         }
         if (inside is null)
         {
-            if (!account.Mend(network.Name, $"add veth link {name} between the network and the host",
+            if (!report.Repair(network.Name, $"add veth link {name} between the network and the host",
                 () => Add(hostLinks, name)))
                 return null;
             inside = links.Get(InsideName);
@@ -54,8 +54,8 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         if (inside is null || hostLinks.Get(name) is not { } outside)
             return null;
         var wanted = new LinkChange { Up = true, Mtu = Math.Max(config.UnderlayMtu, mtu) };
-        account.Send(network.Name, socket, [.. LinkDifference.Requests(inside, wanted)]);
-        account.Send(network.Name, hostSocket, [.. LinkDifference.Requests(outside, wanted with { Alias = mark.ToString() })]);
+        report.Send(network.Name, socket, [.. LinkDifference.Requests(inside, wanted)]);
+        report.Send(network.Name, hostSocket, [.. LinkDifference.Requests(outside, wanted with { Alias = mark.ToString() })]);
         // The host may have IPv6 only on chosen interfaces.
         if (network.Subnet6 is not null)
             SetOnHost($"net/ipv6/conf/{name}/disable_ipv6", config.HostUsesIPv6 ? "0" : "1");
@@ -76,7 +76,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
     private void SetOnHost(string sysctl, string value)
     {
         if (host.Run(() => NamespaceSysctls.Different([(sysctl, value)])).Count > 0)
-            account.Mend(network.Name, $"set {sysctl} = {value} on the host", () => host.SetSysctl(sysctl, value));
+            report.Repair(network.Name, $"set {sysctl} = {value} on the host", () => host.SetSysctl(sysctl, value));
     }
 
     /// <summary>The host's own clients reach published ports at its loopback addresses too: answers come back to those by this
@@ -94,7 +94,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         };
         if (CarriesIPv6 && !new RouteRoutes(hostSocket).Dump(outside.Index)
             .Any(route => route.Table == Route.LocalTable && route.Interface == back.Interface && route.Destination == back.Destination))
-            account.Send(network.Name, hostSocket, [RouteRoutes.Adding(back)]);
+            report.Send(network.Name, hostSocket, [RouteRoutes.Adding(back)]);
     }
 
     /// <summary>
@@ -126,12 +126,12 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         var present = new RouteRoutes(hostSocket).Dump(outside.Index);
         var requests = RouteTable.Difference(routes, present, [outside.Index], HostRules.Table);
         // Earlier releases had the subnet's in the main table, too.
-        account.Send(network.Name, hostSocket, [.. requests, .. RouteTable.Difference(containers, present, [outside.Index])]);
+        report.Send(network.Name, hostSocket, [.. requests, .. RouteTable.Difference(containers, present, [outside.Index])]);
     }
 
     /// <summary>The host leads nothing to containers that have gone. Their routes follow from the link's place; one that the last
     /// comparison did not find yet has none.</summary>
-    internal static void ForgetContainers(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace host,
+    internal static void ForgetContainers(Reconciliation report, OverlayConfig config, OverlayNetwork network, NetworkNamespace host,
         IEnumerable<LocalEndpoint> gone)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, host);
@@ -143,7 +143,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
             from address in new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>()
             let pair = address.AddressFamily == AddressFamily.InterNetwork ? TransitAddresses.Pair4(place) : TransitAddresses.Pair6(place)
             select RouteRoutes.Deleting(ToContainer(address, pair.Inside, outside));
-        account.SendRemovals(network.Name, socket, [.. routes], areRoutes: true);
+        report.SendRemovals(network.Name, socket, [.. routes], areRoutes: true);
     }
 
     private static Route ToContainer(IPAddress address, IPAddress gateway, Link outside) =>
@@ -175,7 +175,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         wanted.Want(outside.Index, TransitAddresses.Pair4(place).Outside, 31);
         foreach (var pair in pairs.Where(pair => pair.Outside.AddressFamily == AddressFamily.InterNetworkV6))
             wanted.Want(outside.Index, pair.Outside, 127);
-        account.Send(network.Name, hostSocket, wanted.Difference(actual, [outside.Index]));
+        report.Send(network.Name, hostSocket, wanted.Difference(actual, [outside.Index]));
         return pairs;
     }
 }

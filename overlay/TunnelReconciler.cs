@@ -10,7 +10,7 @@ namespace OverlayNet.Overlay;
 /// happens to the host's routes and rules.
 /// </summary>
 /// <param name="before">What was applied last; null: nothing, by this process.</param>
-internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig config, TunnelConfig? before, NetworkNamespace host,
+internal sealed class TunnelReconciler(Reconciliation report, OverlayConfig config, TunnelConfig? before, NetworkNamespace host,
     NetworkNamespace netns, DateTimeOffset now)
 {
     /// <summary>In the place of a network's name, which cannot have an underscore.</summary>
@@ -29,14 +29,14 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var links = new RouteLinks(socket);
-        if (!OwnedNamespace.Claim(account, socket, _tunnel.Netns, new OwnershipMark(config.ClusterId, config.NodeId, Scope)))
+        if (!OwnedNamespace.Claim(report, socket, _tunnel.Netns, new OwnershipMark(config.ClusterId, config.NodeId, Scope)))
             return false;
         var kind = _tunnel.Userspace ? UserspaceWireGuard.Kind : KernelWireGuard.Kind;
         foreach (var link in links.Dump().Where(link => !OwnedNamespace.IsKernelsOwn(link)
             && !(link.Kind == kind && _tunnel.Devices.Any(device => device.Name == link.Name))))
-            account.Mend(Scope, $"delete {link.Kind} {link.Name}", () => links.Delete(link.Index));
+            report.Repair(Scope, $"delete {link.Kind} {link.Name}", () => links.Delete(link.Index));
         // The filter is there before the first stranger is a peer, and until the last one is none.
-        if (_tunnel.Strangers.Count > 0 && !PeerFirewall.Tunnel(account, _tunnel, netns))
+        if (_tunnel.Strangers.Count > 0 && !PeerFirewall.Tunnel(report, _tunnel, netns))
             return true;
         foreach (var (name, value) in netns.Run(() => NamespaceSysctls.Different(
             [
@@ -44,11 +44,11 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
                 // Both are inherited from the host. The standby key's device only receives, which a strict filter would prevent.
                 ("net/ipv4/conf/all/rp_filter", "2"), ("net/ipv4/ip_forward", "0"),
             ])))
-            account.Mend(Scope, $"set {name} = {value}", () => netns.SetSysctl(name, value));
+            report.Repair(Scope, $"set {name} = {value}", () => netns.SetSysctl(name, value));
         var (addresses, routes, ours) = (new AddressTable(), new List<Route>(), new List<int>());
         foreach (var device in _tunnel.Devices)
         {
-            account.Try(Scope, $"set up {device}", () =>
+            report.Try(Scope, $"set up {device}", () =>
             {
                 if (Ensure(socket, links, device) is not { } link)
                     return;
@@ -59,27 +59,27 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
                     route => new Route { Destination = route.Destination, Interface = link.Index, Source = route.Source }));
             });
         }
-        account.Send(Scope, socket, addresses.Difference(new RouteAddresses(socket).Dump(), ours));
-        account.Send(Scope, socket, RouteTable.Difference(routes, new RouteRoutes(socket).Dump(), ours));
+        report.Send(Scope, socket, addresses.Difference(new RouteAddresses(socket).Dump(), ours));
+        report.Send(Scope, socket, RouteTable.Difference(routes, new RouteRoutes(socket).Dump(), ours));
         if (_tunnel.Strangers.Count == 0)
-            PeerFirewall.Tunnel(account, _tunnel, netns);
+            PeerFirewall.Tunnel(report, _tunnel, netns);
         return true;
     }
 
     private Link? Ensure(NetlinkSocket socket, RouteLinks links, TunnelDevice device)
     {
-        if (links.Get(device.Name) is null && !account.Mend(Scope, $"add WireGuard device {device}", () => Add(device)))
+        if (links.Get(device.Name) is null && !report.Repair(Scope, $"add WireGuard device {device}", () => Add(device)))
             return null;
         var link = links.Require(device.Name);
         var wireGuard = TunnelDevices.Open(link, netns);
         var actual = wireGuard.Read();
         if (actual.PrivateKey != device.PrivateKey || actual.Port != device.Port)
-            account.Mend(Scope, $"set the key and UDP port {device.Port} of WireGuard device {device}",
+            report.Repair(Scope, $"set the key and UDP port {device.Port} of WireGuard device {device}",
                 () => wireGuard.SetIdentity(device.PrivateKey, device.Port));
-        account.Send(Scope, socket, [.. LinkDifference.Requests(link, new LinkChange { Up = true, Mtu = _mtu })]);
+        report.Send(Scope, socket, [.. LinkDifference.Requests(link, new LinkChange { Up = true, Mtu = _mtu })]);
         var (changed, removed) = Difference(actual.Peers);
         if (changed.Count + removed.Count > 0)
-            account.Mend(Scope,
+            report.Repair(Scope,
                 $"set {changed.Count} and remove {removed.Count} WireGuard peers of {device}", () => wireGuard.SetPeers(changed, removed));
         return link;
     }

@@ -63,7 +63,7 @@ if (json)
         haproxyMicroseconds = Median(theirs),
         startsPer100Ms = new
         {
-            least = histogram[0],
+            min = histogram[0],
             median = histogram[histogram.Count / 2],
             most = histogram[^1],
             expected = targets / interval.TotalSeconds / 10

@@ -8,7 +8,7 @@ namespace OverlayNet.Daemon.Ui;
 /// <summary>Runs the few commands that the page may ask for. What the page shows as the command is what is run.</summary>
 internal sealed class UiCommands(UiOptions options) : IDisposable
 {
-    private const string Any = "*", MostPackets = "2000", MostSeconds = "10";
+    private const string Any = "*", MaxPackets = "2000", MaxSeconds = "10";
 
     private static readonly string[] Reads = ["doctor --json", "trace --json * *"], Changes =
     [
@@ -49,7 +49,7 @@ internal sealed class UiCommands(UiOptions options) : IDisposable
         {
             File.Delete(CaptureFile);
             using var process = Launcher.Start(Tool.Own(options.Program),
-                ["--socket", options.Socket, .. words, "--count", MostPackets, "--duration", MostSeconds, "--write", CaptureFile]);
+                ["--socket", options.Socket, .. words, "--count", MaxPackets, "--duration", MaxSeconds, "--write", CaptureFile]);
             var complaints = process.StandardError.ReadToEndAsync();
             context.Response.ContentType = "text/plain; charset=utf-8";
             await process.StandardOutput.BaseStream.CopyToAsync(context.Response.Body);

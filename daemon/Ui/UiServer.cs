@@ -16,7 +16,7 @@ namespace OverlayNet.Daemon.Ui;
 /// </summary>
 internal static partial class UiServer
 {
-    private const int MostRequestBytes = 4096;
+    private const int MaxRequestBytes = 4096;
 
     private static readonly Dictionary<string, string> ContentTypes = new()
     {
@@ -32,7 +32,7 @@ internal static partial class UiServer
         var listener = UiListener.Of(options, TimeProvider.System.GetUtcNow());
         await using var app = WebHost.Build(NullLoggerFactory.Instance, kestrel => kestrel.Listen(listener.EndPoint, listen =>
         {
-            kestrel.Limits.MaxRequestBodySize = MostRequestBytes;
+            kestrel.Limits.MaxRequestBodySize = MaxRequestBytes;
             if (listener.Certificate is not null)
                 listen.UseHttps(listener.Certificate, https => https.ServerCertificateChain = listener.Chain);
         }));

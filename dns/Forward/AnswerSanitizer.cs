@@ -11,12 +11,12 @@ namespace OverlayNet.Dns.Forward;
 internal sealed class AnswerSanitizer
 {
     /// <summary>Aliases followed; a longer chain is a loop or an attack, and no answer.</summary>
-    private const int MostAliases = 128;
+    private const int MaxAliases = 128;
 
     /// <summary>RFC 8767 §4: no TTL above a week; a day serves as well.</summary>
-    private const uint MostTtl = 86400;
+    private const uint MaxTtl = 86400;
 
-    private const uint MostNegativeTtl = 300;
+    private const uint MaxNegativeTtl = 300;
 
     private readonly MessageWriter _writer = new();
     private readonly HashSet<byte[]> _chain = new(NameComparer.Instance);
@@ -87,7 +87,7 @@ internal sealed class AnswerSanitizer
             }
         }
 
-        if (_chain.Count > MostAliases)
+        if (_chain.Count > MaxAliases)
             return false;
 
         var (proofs, servers) = (0, 0);
@@ -108,7 +108,7 @@ internal sealed class AnswerSanitizer
                 {
                     var end = record.DataAt + record.DataLength;
                     var minimum = BinaryPrimitives.ReadUInt32BigEndian(message[(end - 4)..]);
-                    negative = Math.Min(Math.Min(Clamp(record.Ttl), minimum), MostNegativeTtl);
+                    negative = Math.Min(Math.Min(Clamp(record.Ttl), minimum), MaxNegativeTtl);
                 }
             }
         }
@@ -288,7 +288,7 @@ internal sealed class AnswerSanitizer
             if (!reader.TryReadName(ref position, target, out var length))
                 return false;
             var lower = Lower(target[..length]);
-            if (type is not RrType.CNAME && _chain.Count <= MostAliases && _chain.Add(lower))
+            if (type is not RrType.CNAME && _chain.Count <= MaxAliases && _chain.Add(lower))
                 _chainEnd = lower;
             return true;
         }
@@ -385,7 +385,7 @@ internal sealed class AnswerSanitizer
     private const int QuerySlack = 64;
 
     /// <summary>RFC 2181 §8: the top bit set means zero.</summary>
-    private static uint Clamp(uint ttl) => ttl > int.MaxValue ? 0 : Math.Min(ttl, MostTtl);
+    private static uint Clamp(uint ttl) => ttl > int.MaxValue ? 0 : Math.Min(ttl, MaxTtl);
 
     private sealed class NameComparer : IEqualityComparer<byte[]>
     {

@@ -92,8 +92,8 @@ internal sealed record ForwardedAnswer
     /// <param name="to">Room for whole records.</param>
     /// <param name="age">Seconds since the answer came.</param>
     /// <param name="fixedTtl">When given, every TTL.</param>
-    /// <param name="mostNegativeTtl">Longest time that absence may be remembered.</param>
-    public void Write(Span<byte> to, uint age, uint? fixedTtl = null, uint mostNegativeTtl = uint.MaxValue)
+    /// <param name="maxNegativeTtl">Longest time that absence may be remembered.</param>
+    public void Write(Span<byte> to, uint age, uint? fixedTtl = null, uint maxNegativeTtl = uint.MaxValue)
     {
         Body.AsSpan(0, to.Length).CopyTo(to);
         for (var i = 0; i < TtlAt.Length; i++)
@@ -103,7 +103,7 @@ internal sealed record ForwardedAnswer
                 break;
             var ttl = BinaryPrimitives.ReadUInt32BigEndian(Body.AsSpan(at));
             ttl = fixedTtl ?? (ttl > age ? ttl - age : 0);
-            BinaryPrimitives.WriteUInt32BigEndian(to[at..], IsNegative && i >= Answers ? Math.Min(ttl, mostNegativeTtl) : ttl);
+            BinaryPrimitives.WriteUInt32BigEndian(to[at..], IsNegative && i >= Answers ? Math.Min(ttl, maxNegativeTtl) : ttl);
         }
     }
 

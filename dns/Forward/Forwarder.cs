@@ -35,7 +35,7 @@ internal sealed partial class Forwarder : IDisposable
     /// <summary>A failure is remembered this long (RFC 9520 §3.2: at least one second).</summary>
     private static readonly TimeSpan FailureMemory = TimeSpan.FromSeconds(1);
 
-    private const int MostAliasesFollowed = 8;
+    private const int MaxAliasesFollowed = 8;
 
     /// <summary>Seconds for which a fallback's answer is cached while a preferred server is up.</summary>
     private const uint FallbackTtl = 2;
@@ -282,7 +282,7 @@ internal sealed partial class Forwarder : IDisposable
     private async Task<ForwardedAnswer?> AskServersAsync(UpstreamQuery query, UpstreamSet servers)
     {
         var answer = await AskOnceAsync(query, servers);
-        for (var followed = 0; answer?.OpenAlias is { } alias && followed < MostAliasesFollowed; followed++)
+        for (var followed = 0; answer?.OpenAlias is { } alias && followed < MaxAliasesFollowed; followed++)
         {
             if (await AskOnceAsync(query with { Name = alias }, servers) is not { Rcode: Rcode.NoError or Rcode.NxDomain } rest
                 || new AnswerSanitizer().Join(query.Name, answer, rest) is not { } whole)

@@ -6,9 +6,9 @@ namespace OverlayNet.Dns.Forward;
 /// </summary>
 /// <param name="total">For all clients together.</param>
 /// <param name="perClient">For one address.</param>
-/// <param name="patience">Whoever waited longer is no longer waited for.</param>
+/// <param name="timeout">Whoever waited longer is no longer waited for.</param>
 /// <param name="time">The clock.</param>
-internal sealed class QuestionRoom(int total, int perClient, TimeSpan patience, TimeProvider time)
+internal sealed class QuestionRoom(int total, int perClient, TimeSpan timeout, TimeProvider time)
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<ClientAddress, Client> _clients = [];
@@ -54,7 +54,7 @@ internal sealed class QuestionRoom(int total, int perClient, TimeSpan patience, 
         {
             client.IsNext = false;
             var waiting = client.Waiting.Dequeue();
-            var inTime = time.GetElapsedTime(waiting.Since) < patience;
+            var inTime = time.GetElapsedTime(waiting.Since) < timeout;
             if (inTime)
             {
                 client.Taken++;

@@ -2,7 +2,7 @@ namespace OverlayNet.Dns.Forward;
 
 /// <summary>
 /// Something a server was found unable to do. Believed after several questions in a row that show it, so that one forged or
-/// lost packet teaches nothing, and for a limited time, so that a mended server is used in full again.
+/// lost packet teaches nothing, and for a limited time, so that a repaired server is used in full again.
 /// </summary>
 internal sealed class Inability(TimeProvider time)
 {

@@ -7,13 +7,13 @@ namespace OverlayNet.Dns.Forward;
 internal sealed class ServerDialogue
 {
     /// <summary>Times a question is put to a server in new words; what is merely sent again does not count.</summary>
-    private const int MostQuestions = 12;
+    private const int MaxQuestions = 12;
 
     /// <summary>Times a server that reports failure is asked in all.</summary>
-    private const int MostFailures = 3;
+    private const int MaxFailures = 3;
 
     /// <summary>Spells of silence, some two seconds in all, after which a doubtful answer is as good as it gets.</summary>
-    private const int MostDoubt = 5;
+    private const int MaxDoubt = 5;
 
     /// <summary>Seconds that an incomplete set of records is kept.</summary>
     private const uint PartialTtl = 5;
@@ -66,7 +66,7 @@ internal sealed class ServerDialogue
     {
         if (IsDoubtful)
         {
-            if (++_doubts >= MostDoubt)
+            if (++_doubts >= MaxDoubt)
             {
                 GiveUpTcp();
                 Settle();
@@ -90,7 +90,7 @@ internal sealed class ServerDialogue
     /// </summary>
     public bool TryAgain()
     {
-        if (Failure is null || _failures >= MostFailures)
+        if (Failure is null || _failures >= MaxFailures)
             return false;
         IsUseless = false;
         Ask(_failures == 1 ? _first with { Edns = false } : _first with { MixedCase = false });
@@ -246,7 +246,7 @@ internal sealed class ServerDialogue
 
     private void Ask(QuestionForm form)
     {
-        if (_questions++ >= MostQuestions)
+        if (_questions++ >= MaxQuestions)
         {
             IsUseless = true;
             return;

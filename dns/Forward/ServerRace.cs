@@ -139,7 +139,7 @@ internal sealed class ServerRace
             _ => TimeSpan.Zero,
         };
         var left = Min(timeout - runner.Age, isAbsent ? server.UntilAbandoned : server.UntilDown);
-        return isAbsent && server.AnswersSomeNames && server.Wait - runner.Age is var least && least > left ? least : left;
+        return isAbsent && server.AnswersSomeNames && server.Wait - runner.Age is var min && min > left ? min : left;
     }
 
     private static bool IsFailing(ServerRunner runner) =>

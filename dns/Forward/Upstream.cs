@@ -177,11 +177,11 @@ internal sealed class Upstream
             Probes.CheckRejection();
     }
 
-    private TimeSpan UntilSilentFor(TimeSpan least)
+    private TimeSpan UntilSilentFor(TimeSpan min)
     {
         lock (_lock)
         {
-            var timeout = _slowAnswer * 2 > least ? _slowAnswer * 2 : least;
+            var timeout = _slowAnswer * 2 > min ? _slowAnswer * 2 : min;
             return _suspectedAt is { } since ? timeout - _context.Time.GetElapsedTime(since) : TimeSpan.MaxValue;
         }
     }

@@ -11,7 +11,7 @@ namespace OverlayNet.Dns.Forward;
 internal sealed class UpstreamClient(TimeProvider time, Func<AddressFamily, SocketType, Socket>? open)
 {
     /// <summary>Mismatching answers after which UDP is given up for TCP.</summary>
-    private const int MostMismatches = 8;
+    private const int MaxMismatches = 8;
 
     private long _mismatches;
 
@@ -43,7 +43,7 @@ internal sealed class UpstreamClient(TimeProvider time, Func<AddressFamily, Sock
         var message = question.Message;
         var mixed = !message.AsSpan(Header.Size, query.Name.Length).SequenceEqual(query.Name);
         var buffer = new byte[4096];
-        for (var mismatches = 0; mismatches < MostMismatches; mismatches++)
+        for (var mismatches = 0; mismatches < MaxMismatches; mismatches++)
         {
             var length = await question.Socket.ReceiveAsync(buffer, SocketFlags.None, stop);
             if (Matches(message, buffer, length, exactCase: true))

@@ -149,7 +149,7 @@ internal sealed class AnswerMaps : IDisposable
     /// <summary>Questions answered in the kernel at a time; memory is taken as they come.</summary>
     public const int MaxAnswers = 131072;
 
-    private const int MostListeners = 16384, MostClients = 8192;
+    private const int MaxListeners = 16384, MaxClients = 8192;
 
     private AnswerMaps(BpfMap answers, BpfMap listeners, BpfMap clients, BpfMap counters)
     {
@@ -181,9 +181,9 @@ internal sealed class AnswerMaps : IDisposable
         {
             return new AnswerMaps(
                 Make(BpfMapType.Hash, "on.dns.answers", AnswerKey.Size, AnswerRecord.Size, MaxAnswers, BpfMapFlags.NoPreallocation),
-                Make(BpfMapType.Hash, "on.dns.listen", Unsafe.SizeOf<ListenerKey>(), Unsafe.SizeOf<ListenerValue>(), MostListeners,
+                Make(BpfMapType.Hash, "on.dns.listen", Unsafe.SizeOf<ListenerKey>(), Unsafe.SizeOf<ListenerValue>(), MaxListeners,
                     BpfMapFlags.NoPreallocation),
-                Make(BpfMapType.LruHash, "on.dns.clients", 16, Unsafe.SizeOf<ClientWindow>(), MostClients),
+                Make(BpfMapType.LruHash, "on.dns.clients", 16, Unsafe.SizeOf<ClientWindow>(), MaxClients),
                 Make(BpfMapType.Array, "on.dns.counters", sizeof(uint), Unsafe.SizeOf<AnswerCounters>(), 1, BpfMapFlags.Mappable));
         }
         catch

@@ -12,7 +12,7 @@ namespace OverlayNet.Dns.Server;
 internal sealed unsafe class AcceptLoop : IDisposable
 {
     private const string Name = "dns-accept";
-    private const int MostEvents = 32;
+    private const int MaxEvents = 32;
     private static readonly TimeSpan DescriptorPause = TimeSpan.FromMilliseconds(50);
 
     private readonly Action<int, ListenerSocket> _accepted;
@@ -77,8 +77,8 @@ internal sealed unsafe class AcceptLoop : IDisposable
 
     private void Run()
     {
-        var raw = stackalloc byte[MostEvents * 16];
-        Span<SocketCalls.EpollEvent> events = stackalloc SocketCalls.EpollEvent[MostEvents];
+        var raw = stackalloc byte[MaxEvents * 16];
+        Span<SocketCalls.EpollEvent> events = stackalloc SocketCalls.EpollEvent[MaxEvents];
         while (!_stop)
         {
             var ready = SocketCalls.EpollWait(_epoll, raw, events);

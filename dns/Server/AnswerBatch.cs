@@ -17,7 +17,7 @@ internal sealed unsafe class AnswerBatch : IDisposable
     private const int FewestMerged = 3;
 
     /// <summary>UDP's payload limit with room for either family's headers.</summary>
-    private const int MostBytes = 65_000;
+    private const int MaxBytes = 65_000;
 
     private const int ControlSize = 24; // CMSG_SPACE(sizeof(uint16_t))
     private const int Heads = 128;
@@ -109,7 +109,7 @@ internal sealed unsafe class AnswerBatch : IDisposable
             ref var first = ref _answers[head.First];
             if (first.Length != length || first.Client != answer.Client || !SameAddress(first, answer))
                 continue;
-            if ((first.Members + 1) * length > MostBytes)
+            if ((first.Members + 1) * length > MaxBytes)
             {
                 head.First = index;
                 return;

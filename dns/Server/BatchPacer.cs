@@ -12,7 +12,7 @@ internal struct BatchPacer(long ticksPerSecond)
     public static readonly TimeSpan Wait = TimeSpan.FromMicroseconds(50);
 
     /// <summary>Below this rate there is too little to gather within <see cref="Wait"/>.</summary>
-    private const int LeastQueriesPerSecond = 30_000;
+    private const int MinQueriesPerSecond = 30_000;
 
     /// <summary>A batch of this size is worth sending at once, more of them are waiting already.</summary>
     private const int FullBatch = 32;
@@ -33,7 +33,7 @@ internal struct BatchPacer(long ticksPerSecond)
         var elapsed = now - _windowStart;
         if (elapsed >= _window)
         {
-            _waiting = _queries * (double)ticksPerSecond >= (double)LeastQueriesPerSecond * elapsed && _messages * 2 <= _queries;
+            _waiting = _queries * (double)ticksPerSecond >= (double)MinQueriesPerSecond * elapsed && _messages * 2 <= _queries;
             _windowStart = now;
             _queries = _messages = 0;
         }

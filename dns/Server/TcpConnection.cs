@@ -21,13 +21,13 @@ internal sealed class TcpConnection(
     TimeProvider time)
 {
     /// <summary>Forwarded queries of one connection in flight; then it is not read until one is answered.</summary>
-    private const int MostInFlight = 32;
+    private const int MaxInFlight = 32;
 
     /// <summary>Answers collected before they are sent together.</summary>
     private const int FlushAt = 16384;
 
     private readonly SemaphoreSlim _writing = new(1);
-    private readonly SemaphoreSlim _inFlight = new(MostInFlight);
+    private readonly SemaphoreSlim _inFlight = new(MaxInFlight);
     private byte[] _input = new byte[2048];
     private byte[] _output = new byte[4096];
     private int _have;
@@ -52,7 +52,7 @@ internal sealed class TcpConnection(
             }
 
             // The client may have closed its half only and still wait for what is in flight.
-            for (var i = 0; i < MostInFlight; i++)
+            for (var i = 0; i < MaxInFlight; i++)
                 await _inFlight.WaitAsync(linked.Token);
         }
         catch (Exception error) when (error is OperationCanceledException or SocketException or ObjectDisposedException)

@@ -20,10 +20,10 @@ internal sealed unsafe class UdpLoop : IDisposable
     private const int BufferSize = 131 * 64;
     private const int MaxQuery = 1472;
     private const int AddressSize = 32, PortAt = 2;
-    private const int MostEvents = 64;
+    private const int MaxEvents = 64;
 
     // A socket may take this many batches in a row before the others get their turn.
-    private const int MostRounds = 4;
+    private const int MaxRounds = 4;
     private const int BusyBatch = 2;
 
     // A thread with one socket waits in recvmmsg itself, which saves a system call per batch. Commands end the wait by
@@ -154,8 +154,8 @@ internal sealed unsafe class UdpLoop : IDisposable
 
     private void Run()
     {
-        var raw = stackalloc byte[MostEvents * 16];
-        Span<SocketCalls.EpollEvent> events = stackalloc SocketCalls.EpollEvent[MostEvents];
+        var raw = stackalloc byte[MaxEvents * 16];
+        Span<SocketCalls.EpollEvent> events = stackalloc SocketCalls.EpollEvent[MaxEvents];
         SocketCalls.SetTimerSlack();
         while (!_stop)
         {
@@ -178,7 +178,7 @@ internal sealed unsafe class UdpLoop : IDisposable
                 else if (_sockets[(int)events[i].Data] is { } socket)
                 {
                     // A full queue is worth another look before the kernel is asked which sockets are ready.
-                    for (var round = 0; round < MostRounds && Serve(socket, wait: false) >= BusyBatch; round++)
+                    for (var round = 0; round < MaxRounds && Serve(socket, wait: false) >= BusyBatch; round++)
                     {
                     }
                 }

@@ -10,7 +10,7 @@ namespace OverlayNet.Dns.Table;
 internal sealed class RecordSet
 {
     /// <summary>What TCP's 65535 bytes hold of AAAA records, with room for the rest of the message.</summary>
-    private const int MostRecords = 2300;
+    private const int MaxRecords = 2300;
 
     private readonly List<(IPAddress Address, int Weight)> _v4 = [];
     private readonly List<(IPAddress Address, int Weight)> _v6 = [];
@@ -118,7 +118,7 @@ internal sealed class RecordSet
     {
         if (list.Count == 0)
             return 0;
-        var count = Math.Min(list.Count, MostRecords);
+        var count = Math.Min(list.Count, MaxRecords);
         var weighted = false;
         for (var i = 1; i < count; i++)
             weighted |= list[i].Weight != list[0].Weight;

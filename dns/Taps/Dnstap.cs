@@ -8,15 +8,15 @@ namespace OverlayNet.Dns.Taps;
 /// and tried again.</summary>
 internal sealed partial class Dnstap : QueryTap
 {
-    private const int MostWaiting = 4096;
-    private const long MostOctets = 64 << 20;
+    private const int MaxWaiting = 4096;
+    private const long MaxOctets = 64 << 20;
 
     private readonly string _path, _identity;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
     private readonly FrameStreamFile _file;
     private readonly Channel<Sample> _samples = Channel.CreateBounded<Sample>(
-        new BoundedChannelOptions(MostWaiting) { FullMode = BoundedChannelFullMode.Wait, SingleReader = true });
+        new BoundedChannelOptions(MaxWaiting) { FullMode = BoundedChannelFullMode.Wait, SingleReader = true });
 
     private readonly Task _writer;
     private long _lost;
@@ -28,7 +28,7 @@ internal sealed partial class Dnstap : QueryTap
         : base(every)
     {
         (_path, _identity, _logger, _time) = (path, identity, logger, time);
-        _file = new FrameStreamFile(path, "protobuf:dnstap.Dnstap"u8, MostOctets);
+        _file = new FrameStreamFile(path, "protobuf:dnstap.Dnstap"u8, MaxOctets);
         _writer = Supervisor.JobAsync("dnstap", "", _ => RunAsync(), CancellationToken.None);
     }
 

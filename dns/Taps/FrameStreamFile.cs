@@ -13,19 +13,19 @@ internal sealed class FrameStreamFile : IDisposable
 
     private readonly string _path;
     private readonly byte[] _contentType;
-    private readonly long _most;
+    private readonly long _max;
     private FileStream? _file;
 
     /// <param name="contentType">What the frames are; written into START.</param>
-    /// <param name="most">Octets after which a new file is begun.</param>
-    public FrameStreamFile(string path, ReadOnlySpan<byte> contentType, long most) =>
-        (_path, _contentType, _most) = (path, contentType.ToArray(), most);
+    /// <param name="max">Octets after which a new file is begun.</param>
+    public FrameStreamFile(string path, ReadOnlySpan<byte> contentType, long max) =>
+        (_path, _contentType, _max) = (path, contentType.ToArray(), max);
 
     /// <exception cref="IOException">The file cannot be written.</exception>
     /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
     public void Write(ReadOnlySpan<byte> frame)
     {
-        if (_file?.Position >= _most)
+        if (_file?.Position >= _max)
             Close();
         _file ??= Open();
         Word((uint)frame.Length);

@@ -8,11 +8,11 @@ namespace OverlayNet.Dns.Taps;
 /// <summary>Logs every n-th query.</summary>
 internal sealed partial class QueryLog : QueryTap
 {
-    private const int MostWaiting = 256;
+    private const int MaxWaiting = 256;
 
     private readonly ILogger _logger;
     private readonly Channel<Sample> _samples = Channel.CreateBounded<Sample>(
-        new BoundedChannelOptions(MostWaiting) { FullMode = BoundedChannelFullMode.DropWrite, SingleReader = true });
+        new BoundedChannelOptions(MaxWaiting) { FullMode = BoundedChannelFullMode.DropWrite, SingleReader = true });
 
     private readonly record struct Sample(IPAddress Client, byte[] Name, RrType Type, Rcode Rcode);
 

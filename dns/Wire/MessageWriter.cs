@@ -5,7 +5,7 @@ namespace OverlayNet.Dns;
 /// <summary>Writes a message of its own, compressing names (RFC 1035 §4.1.4) against those it has written. Not for the hot path.</summary>
 internal sealed class MessageWriter
 {
-    private const int MostPointer = 0x3FFF;
+    private const int MaxPointer = 0x3FFF;
 
     private readonly List<int> _names = [];
     private byte[] _buffer = new byte[1024];
@@ -65,7 +65,7 @@ internal sealed class MessageWriter
                 return;
             }
 
-            if (Length <= MostPointer)
+            if (Length <= MaxPointer)
                 _names.Add(Length);
             Bytes(name.Slice(i, name[i] + 1));
             i += name[i] + 1;

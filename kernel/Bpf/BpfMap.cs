@@ -229,8 +229,8 @@ public sealed unsafe class BpfMap : BpfObject
     /// </summary>
     private static void WaitForMemoryOrThrow(int waits, string what)
     {
-        const int mostWaits = 50;
-        if (Marshal.GetLastPInvokeError() != Libc.ENOMEM || waits >= mostWaits)
+        const int maxWaits = 50;
+        if (Marshal.GetLastPInvokeError() != Libc.ENOMEM || waits >= maxWaits)
             throw Libc.Failure(what);
         Thread.Sleep(1);
     }

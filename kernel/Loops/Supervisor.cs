@@ -5,7 +5,7 @@ namespace OverlayNet.Kernel.Loops;
 /// <summary>
 /// Under this runs whatever nobody waits for: loops, threads, timers, callbacks and single pieces of work. No exception ends a loop or the
 /// process: each is counted by the loop's name, told to <see cref="Failed"/>, and seen in <see cref="Loops"/>. A loop that ends without
-/// being told to has failed, and begins anew after a pause.
+/// being told to has failed, and begins again after a pause.
 /// </summary>
 public static class Supervisor
 {

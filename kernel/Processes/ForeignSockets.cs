@@ -4,7 +4,7 @@ using System.Net;
 namespace OverlayNet.Kernel;
 
 /// <summary>
-/// Sockets that other processes hold: finds one by its inode, and connects it anew in its owner's stead. The owner
+/// Sockets that other processes hold: finds one by its inode, and connects it again in its owner's stead. The owner
 /// notices nothing but that its datagrams go elsewhere. Needs Linux 5.6, CAP_SYS_PTRACE and a /proc that shows the owner.
 /// </summary>
 public static unsafe class ForeignSockets

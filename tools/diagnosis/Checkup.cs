@@ -70,7 +70,7 @@ internal static class Checkup
         {
             Name = Firewall,
             // Other nodes ask for this group, so it must not ask for theirs in turn.
-            Check = (input, _) => check(input with { Theirs = _ => null, Way = (_, _, _) => null, Upstreams = null }, [])
+            Check = (input, _) => check(input with { Theirs = _ => null, PathTo = (_, _, _) => null, Upstreams = null }, [])
                 .Where(found => found.Finding.Check.StartsWith($"{Firewall}.", StringComparison.Ordinal)),
         };
 

@@ -53,7 +53,7 @@ internal sealed class NodeReading : IDisposable
             T? Wait<T>(Func<Task<T>> question) where T : class => AskAsync(question).GetAwaiter().GetResult();
             return new NodeReading(node, api, input with
             {
-                Way = (other, network, family) => Wait(() => api.GetAsync(
+                PathTo = (other, network, family) => Wait(() => api.GetAsync(
                     string.Create(CultureInfo.InvariantCulture,
                         $"/v1/nodes/{Uri.EscapeDataString(other)}/path?network={Uri.EscapeDataString(network)}&family={family}"),
                         OverlayNetJson.Default.PathReport, cancellation)),

@@ -38,8 +38,8 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
             _applied = config.Networks.Where(network => !failed.Contains(network.Name)).ToDictionary(network => network.Id);
         foreach (var change in report.Changes)
         {
-            if (change.Mended)
-                Log.Mended(logger, change.Balancer, change.Network, change.Where, change.What);
+            if (change.Repaired)
+                Log.Repaired(logger, change.Balancer, change.Network, change.Where, change.What);
             else
                 Log.Changed(logger, change.Balancer, change.Network, change.Where, change.What);
         }
@@ -160,7 +160,7 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
         internal static partial void Changed(ILogger logger, string balancer, string network, string where, string what);
 
         [LoggerMessage(LogLevel.Warning, "balancer {Balancer} repaired an external change in network {Network}, {Where}: {What}")]
-        internal static partial void Mended(ILogger logger, string balancer, string network, string where, string what);
+        internal static partial void Repaired(ILogger logger, string balancer, string network, string where, string what);
 
         [LoggerMessage(LogLevel.Debug, "balancer {Balancer}: network {Network}: namespace {Where} no longer exists")]
         internal static partial void Gone(ILogger logger, string balancer, string network, string where);

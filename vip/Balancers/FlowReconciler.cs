@@ -62,7 +62,7 @@ public sealed class FlowReconciler(string name, TimeProvider time, Func<string, 
 
         // Behind eBPF, a container gets its rules only after it has become a router.
         bool LackedRules(Sweep sweep) => written[sweep.Path].Any(change =>
-            change.Mended || (change.Balancer == name && sweep.Task is not null && network.ContainerServices is not null));
+            change.Repaired || (change.Balancer == name && sweep.Task is not null && network.ContainerServices is not null));
 
         Sweep InContainer(VipTask task) => new(tracked, task, scope > FlowScope.Network && MayTranslate(task) ? scope : FlowScope.None);
 

@@ -43,7 +43,7 @@ public static class BalancerNames
 }
 
 /// <summary>Whether a writer can be used here.</summary>
-/// <param name="Reason">What is missing and what would mend it; null when usable.</param>
+/// <param name="Reason">What is missing and what would repair it; null when usable.</param>
 public sealed record BalancerAvailability(bool Usable, string? Reason = null)
 {
     public static BalancerAvailability Yes { get; } = new(true);

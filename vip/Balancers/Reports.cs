@@ -28,10 +28,10 @@ public sealed record BalancerReport
 /// <param name="Network">The network's name.</param>
 /// <param name="Where">The namespace's name or path.</param>
 /// <param name="What">The object and what was done to it: <c>service web: real server 10.0.0.7 added</c>.</param>
-/// <param name="Mended">The kernel did not hold what this writer had put there: somebody else changed it.</param>
-public sealed record VipChange(string Balancer, string Network, string Where, string What, bool Mended = false)
+/// <param name="Repaired">The kernel did not hold what this writer had put there: somebody else changed it.</param>
+public sealed record VipChange(string Balancer, string Network, string Where, string What, bool Repaired = false)
 {
-    public override string ToString() => $"{Balancer}: network {Network}, {Where}: {What}{(Mended ? " (repaired)" : "")}";
+    public override string ToString() => $"{Balancer}: network {Network}, {Where}: {What}{(Repaired ? " (repaired)" : "")}";
 }
 
 /// <summary>Something a writer could not do.</summary>

@@ -117,7 +117,7 @@ public static partial class FenceMachine
                 return;
             }
 
-            // The first sight of a revision counts; seeing it again must not make a candidate wait anew.
+            // The first sight of a revision counts; seeing it again must not make a candidate wait again.
             if (Node.Lease is { } known && observed.Revision <= known.Revision)
             {
                 RenewSoon();

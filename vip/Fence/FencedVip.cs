@@ -13,7 +13,7 @@ namespace OverlayNet.Vip.Fence;
 public sealed partial class FencedVip : IDisposable, IVrrpCompanion
 {
     // A stop must not wait for a registry that is gone: the lease runs out by itself.
-    private static readonly TimeSpan ReleasePatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(2);
     private readonly FenceConfig _config;
     private readonly IFenceGate _gate;
     private readonly ILeaseStore _store;
@@ -107,7 +107,7 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
         Give(new FenceInput.Withdraw("stopped"));
         _runner.Post(CheckReleased);
         if (_runner.Failure is null)
-            _released.Wait(ReleasePatience);
+            _released.Wait(ReleaseTimeout);
         _stopped.Cancel();
         _runner.Dispose();
         _gate.Dispose();

@@ -1,7 +1,7 @@
 namespace OverlayNet.Vip.Health;
 
 /// <summary>
-/// When checks are due. The first ones are spread over the interval by a hash of what is checked, and each gap is drawn anew,
+/// When checks are due. The first ones are spread over the interval by a hash of what is checked, and each gap is drawn again,
 /// so that thousands of checks never fall together. Nothing here is random twice: the same key and round give the same gap.
 /// </summary>
 public static class CheckSchedule

@@ -15,10 +15,10 @@ public readonly record struct Outlier(string Id, int Flows, int Troubled);
 public static class Outliers
 {
     /// <summary>Fewer troubled connections than this say nothing: clients end theirs for reasons of their own.</summary>
-    public const int LeastTroubled = 5;
+    public const int MinTroubled = 5;
 
     /// <summary>Never more of a service than this, whatever is asked for: passive signals are the clients' view, not proof.</summary>
-    public const int MostPercent = 10;
+    public const int MaxPercent = 10;
 
     /// <summary>
     /// Half of the connections to it, or more, are in trouble. A node whose clients fare so with most of the service is set aside: then it
@@ -32,7 +32,7 @@ public static class Outliers
         [
             .. believed.GroupBy(sight => sight.Id).Select(
                 of => new Outlier(of.Key, of.Sum(sight => sight.Flows), of.Sum(sight => sight.Troubled)))
-                .Where(outlier => outlier.Troubled >= LeastTroubled && outlier.Troubled * 2 >= outlier.Flows)
+                .Where(outlier => outlier.Troubled >= MinTroubled && outlier.Troubled * 2 >= outlier.Flows)
                 .OrderByDescending(outlier => (double)outlier.Troubled / outlier.Flows).ThenBy(outlier => outlier.Id,
                     StringComparer.Ordinal),
         ];
@@ -44,7 +44,7 @@ public static class Outliers
     /// that others have begun.</summary>
     /// <param name="members">Endpoints of the service that would serve if they were well.</param>
     /// <param name="without">Of those, how many do not serve.</param>
-    /// <param name="percent">Of the members that may be out at most, 0-<see cref="MostPercent"/>; 0: nobody is ejected.</param>
+    /// <param name="percent">Of the members that may be out at most, 0-<see cref="MaxPercent"/>; 0: nobody is ejected.</param>
     public static int Room(int members, int without, int percent) =>
-        Math.Max(0, (members * Math.Min(percent, MostPercent) / 100) - without);
+        Math.Max(0, (members * Math.Min(percent, MaxPercent) / 100) - without);
 }

@@ -4,8 +4,8 @@ namespace OverlayNet.Vip.Health;
 public static class ProberTrust
 {
     /// <summary>With fewer targets, one or two deaths are most of them.</summary>
-    public const int LeastTargets = 3;
+    public const int MinTargets = 3;
 
     /// <param name="silent">Targets whose last probe got no answer at all; refusals and wrong answers prove that the path works.</param>
-    public static bool Distrusted(int targets, int silent) => targets >= LeastTargets && silent * 2 > targets;
+    public static bool Distrusted(int targets, int silent) => targets >= MinTargets && silent * 2 > targets;
 }

@@ -76,7 +76,7 @@ public abstract record VrrpOutput
 
     public sealed record Transition(VrrpState From, VrrpState To, string Reason) : VrrpOutput;
 
-    /// <summary>Something an operator must mend; never changes the state.</summary>
+    /// <summary>Something an operator must repair; never changes the state.</summary>
     public sealed record Alarm(VrrpAlarm Kind, IPAddress Peer, string Detail) : VrrpOutput;
 
     /// <summary>The alarms about peers were judged by settings that have changed; those that still hold are raised again.</summary>

@@ -6,7 +6,7 @@ namespace OverlayNet.Vip.Vrrp;
 public sealed partial class VrrpRunner
 {
     // A DHCP client may take the old address off before it has the new one.
-    private static readonly TimeSpan AddressPatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan AddressTimeout = TimeSpan.FromSeconds(1);
     private readonly Dictionary<int, TimeSpan> _withoutAddress = [];
     private readonly Dictionary<int, MacAddress?> _macs = [];
 
@@ -68,7 +68,7 @@ public sealed partial class VrrpRunner
         var seen = _interfaces[member].Look(router.Config.Owned, router.LocalAddress);
         if (seen.Primary is null)
         {
-            if (!_withoutAddress.TryAdd(member, BootClock.Now) && BootClock.Now >= _withoutAddress[member] + AddressPatience)
+            if (!_withoutAddress.TryAdd(member, BootClock.Now) && BootClock.Now >= _withoutAddress[member] + AddressTimeout)
                 Step(member, new VrrpInput.InterfaceUnusable("the interface has no source address for VRRP advertisements"));
             return;
         }

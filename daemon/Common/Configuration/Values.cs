@@ -29,7 +29,7 @@ internal static class Values
         : throw new FormatException("use trace, debug, info, warn, error, critical or none");
 
     /// <summary>Bytes, or a number with its unit: <c>512M</c>, <c>4GiB</c>; units are powers of 1024.</summary>
-    public static long Bytes(string value, long least, long most)
+    public static long Bytes(string value, long min, long max)
     {
         var (number, unit) = Split(value);
         var scale = unit.ToUpperInvariant() switch
@@ -41,10 +41,10 @@ internal static class Values
             _ => double.NaN
         };
         var bytes = number * scale;
-        return bytes >= least && bytes <= most
+        return bytes >= min && bytes <= max
             ? (long)bytes
             : throw new FormatException(
-                string.Create(CultureInfo.InvariantCulture, $"give bytes from {least} to {most}, or a size such as 512M or 4G"));
+                string.Create(CultureInfo.InvariantCulture, $"give bytes from {min} to {max}, or a size such as 512M or 4G"));
     }
 
     /// <returns>Not a number where there is none in front.</returns>

@@ -63,9 +63,9 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
     }
 
     /// <param name="strict">A field that is not known is a mistake, unless a node of a newer release says it on its own behalf.</param>
-    /// <param name="most">The largest body in bytes.</param>
-    public Task<T> BodyAsync<T>(JsonTypeInfo<T> type, bool strict, int most = RequestBody.MaxBytes) =>
-        RequestBody.ReadAsync(Context.Request, type, strict && !IsOfNewerNode, Aborted, most);
+    /// <param name="max">The largest body in bytes.</param>
+    public Task<T> BodyAsync<T>(JsonTypeInfo<T> type, bool strict, int max = RequestBody.MaxBytes) =>
+        RequestBody.ReadAsync(Context.Request, type, strict && !IsOfNewerNode, Aborted, max);
 
     /// <summary>The caller is a node of a newer release that asks on its own behalf.</summary>
     public bool IsOfNewerNode =>

@@ -25,7 +25,7 @@ internal enum Access
 }
 
 /// <param name="Path">In ASP.NET Core's and OpenAPI's common form: <c>/v1/networks/{ref}</c>.</param>
-/// <param name="Quiet">Too frequent for the audit log, and no news: signs of life.</param>
+/// <param name="Quiet">Too frequent for the audit log, and no news: heartbeats.</param>
 /// <param name="Query">The query parameters that it accepts; see <see cref="QueryValidation"/> for any other.</param>
 /// <param name="Request">Null: no body.</param>
 /// <param name="Response">Null: not JSON of one type.</param>

@@ -15,21 +15,21 @@ public static class RequestBody
 
     /// <summary>Reads and checks the body of a request.</summary>
     /// <param name="strict">Unknown fields are mistakes (a person's request) rather than news from a newer peer.</param>
-    /// <param name="most">The largest body in bytes.</param>
+    /// <param name="max">The largest body in bytes.</param>
     /// <exception cref="RegistryException">400, or 413 for a larger body.</exception>
     public static async Task<T> ReadAsync<T>(HttpRequest request, JsonTypeInfo<T> type, bool strict, CancellationToken cancel,
-        int most = MaxBytes) => Parse(SavedText.ToUtf8(await BytesAsync(request, cancel, most)), type, strict);
+        int max = MaxBytes) => Parse(SavedText.ToUtf8(await BytesAsync(request, cancel, max)), type, strict);
 
     /// <summary>The body, read once: a request that is answered a second time, by a newer registry, finds it again.</summary>
     /// <inheritdoc cref="ReadAsync"/>
-    public static async Task<byte[]> BytesAsync(HttpRequest request, CancellationToken cancel, int most = MaxBytes)
+    public static async Task<byte[]> BytesAsync(HttpRequest request, CancellationToken cancel, int max = MaxBytes)
     {
         if (request.HttpContext.Features.Get<KeptBody>() is { } kept)
             return kept.Bytes;
         // At its own limit Kestrel closes the connection, and a client that is still sending never reads the refusal.
         if (request.HttpContext.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } kestrel)
             kestrel.MaxRequestBodySize = null;
-        if (request.ContentLength > most)
+        if (request.ContentLength > max)
             throw TooLarge();
         using var body = new MemoryStream();
         var buffer = new byte[8192];
@@ -37,14 +37,14 @@ public static class RequestBody
         while ((read = await request.Body.ReadAsync(buffer, cancel)) > 0)
         {
             body.Write(buffer, 0, read);
-            if (body.Length > most)
+            if (body.Length > max)
                 throw TooLarge();
         }
         request.HttpContext.Features.Set(kept = new KeptBody(body.ToArray()));
         return kept.Bytes;
 
         RegistryException TooLarge() => new(StatusCodes.Status413PayloadTooLarge,
-            Error("body-too-large", "body", $"the request exceeds the limit of {most} bytes ({most >> 20} MiB)",
+            Error("body-too-large", "body", $"the request exceeds the limit of {max} bytes ({max >> 20} MiB)",
                 "split it into smaller requests; see docs/sizing.md for all limits"));
     }
 

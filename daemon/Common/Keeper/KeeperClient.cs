@@ -14,7 +14,7 @@ internal sealed class KeeperClient : IDisposable
     private const string Name = "keeper";
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(10);
 
-    // A service manager starts its unit anew within this time; a second keeper beside it would be found by nobody.
+    // A service manager starts its unit again within this time; a second keeper beside it would be found by nobody.
     private static readonly TimeSpan UnitRestart = TimeSpan.FromSeconds(3);
     private readonly string _socketPath;
     private readonly Action<string> _spawn;
@@ -139,8 +139,8 @@ internal sealed class KeeperClient : IDisposable
         }
     }
 
-    /// <param name="patience">How long somebody else may take to start one.</param>
-    private DescriptorChannel Connect(TimeSpan patience)
+    /// <param name="timeout">How long somebody else may take to start one.</param>
+    private DescriptorChannel Connect(TimeSpan timeout)
     {
         var begun = Stopwatch.GetTimestamp();
         var spawned = false;
@@ -149,12 +149,12 @@ internal sealed class KeeperClient : IDisposable
             if (DescriptorChannel.TryConnect(_socketPath) is { } channel)
                 return channel;
             var waited = Stopwatch.GetElapsedTime(begun);
-            if (!spawned && waited >= patience)
+            if (!spawned && waited >= timeout)
             {
                 _spawn(_socketPath);
                 spawned = true;
             }
-            if (_stopping || waited > patience + StartTimeout)
+            if (_stopping || waited > timeout + StartTimeout)
                 throw new IOException(
                     $"the helper process that keeps sockets open across daemon restarts did not answer on {_socketPath} within " +
                         $"{StartTimeout.TotalSeconds:0} s");

@@ -44,7 +44,7 @@ internal static class KeeperProcess
             }
             catch (KernelException)
             {
-                // The daemon died in the middle of a message, or there is no descriptor left for now; it connects anew.
+                // The daemon died in the middle of a message, or there is no descriptor left for now; it connects again.
                 Thread.Sleep(Pause);
             }
         }

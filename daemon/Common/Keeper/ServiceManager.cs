@@ -22,7 +22,7 @@ internal sealed class ServiceManager : IDisposable
         WatchdogInterval = Watchdog(environment);
     }
 
-    /// <summary>How often a sign of life is due; null: no watchdog. Half of what the manager allows.</summary>
+    /// <summary>How often a heartbeat is due; null: no watchdog. Half of what the manager allows.</summary>
     public TimeSpan? WatchdogInterval { get; }
 
     public void Ready(string status) => Send($"READY=1\nSTATUS={status}");

@@ -26,10 +26,10 @@ public sealed class EventLog : IDisposable
     private readonly string _path;
     private readonly long _maxBytes;
     private readonly TimeProvider _time;
-    private static readonly TimeSpan Retry = TimeSpan.FromSeconds(1), Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan Retry = TimeSpan.FromSeconds(1), StopTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Events that wait for the disk; beyond that the oldest are dropped, which shows as a gap in the numbers.</summary>
-    private const int MostWaiting = 10_000;
+    private const int MaxWaiting = 10_000;
     private readonly Lock _lock = new(), _fileLock = new();
     private readonly Queue<ClusterEvent> _waiting = new();
     private readonly Signal _wake = new();
@@ -99,7 +99,7 @@ public sealed class EventLog : IDisposable
         {
             var recorded = unnumbered with { Sequence = ++_sequence };
             _waiting.Enqueue(recorded);
-            if (_waiting.Count > MostWaiting)
+            if (_waiting.Count > MaxWaiting)
                 _waiting.Dequeue();
             _wake.Set();
             Interlocked.Exchange(ref _appended, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))
@@ -147,7 +147,7 @@ public sealed class EventLog : IDisposable
         if (_overflow is { IsValueCreated: true })
             _overflow.Value.Dispose();
         // A disk that hangs must not hold up the daemon's end.
-        if (!_writer.Join(Patience))
+        if (!_writer.Join(StopTimeout))
             return;
         _file.Dispose();
     }

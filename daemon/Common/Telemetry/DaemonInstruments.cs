@@ -21,7 +21,7 @@ internal static class DaemonInstruments
         "Changes made to bring the kernel to the desired state");
 
     /// <summary>By part.</summary>
-    public static Counter<long> Mends { get; } = Meter.CreateCounter<long>("overlaynet.apply.mends", "{change}",
+    public static Counter<long> Repairs { get; } = Meter.CreateCounter<long>("overlaynet.apply.mends", "{change}",
         "Repairs of kernel configuration that another program had changed");
 
     /// <summary>By part.</summary>
@@ -64,7 +64,7 @@ internal static class DaemonInstruments
         foreach (var counter in (Counter<long>[])[HeartbeatsLost, RegistryRetries, NetlinkMetrics.Overruns, HealthMetrics.Held,
             HealthMetrics.ReportsLost])
             counter.Add(0);
-        foreach (var counter in (Counter<long>[])[Changes, Mends, Errors])
+        foreach (var counter in (Counter<long>[])[Changes, Repairs, Errors])
         {
             foreach (var part in (string[])["overlay", "vip", "dns"])
                 counter.Add(0, Tag("part", part));

@@ -14,7 +14,7 @@ namespace OverlayNet.Daemon.Api;
 /// <summary>The events of this node and of every manager in one stream: each write is recorded at the manager that made it.</summary>
 internal static class ClusterEvents
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3), Retry = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3), Retry = TimeSpan.FromSeconds(1);
 
     public static async Task AnswerAsync(ApiCall call, ILocalNode daemon)
     {
@@ -72,7 +72,7 @@ internal static class ClusterEvents
     private static async Task<List<ClusterEvent>> KeptOfAsync(HttpClient http, Node manager, string? since, CancellationToken cancel)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(Timeout);
         var events = new List<ClusterEvent>();
         try
         {

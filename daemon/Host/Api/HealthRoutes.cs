@@ -11,8 +11,8 @@ namespace OverlayNet.Daemon.Api;
 internal static class HealthRoutes
 {
     private const string Get = "GET", Post = "POST";
-    // Patience is below the 8 s for which an agent waits for any answer: after those it takes the manager for failed, and connects anew.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(6),
+    // Below the 8 s for which an agent waits for any answer: after those it takes the manager for failed, and connects again.
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(6),
         MaxWait = TimeSpan.FromSeconds(30), DrainLook = TimeSpan.FromMilliseconds(100);
 
     public static IReadOnlyList<ApiRoute> Manager { get; } =
@@ -106,7 +106,7 @@ internal static class HealthRoutes
         ProbeTasks tasks;
         try
         {
-            tasks = await call.Desk.TasksAsync(call.Route("id"), call.Number("after") ?? -1, Patience, ends.Token);
+            tasks = await call.Desk.TasksAsync(call.Route("id"), call.Number("after") ?? -1, Timeout, ends.Token);
         }
         catch (OperationCanceledException) when (!call.Aborted.IsCancellationRequested)
         {

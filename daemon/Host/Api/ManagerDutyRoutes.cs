@@ -60,7 +60,7 @@ internal static class ManagerDutyRoutes
         new(Post, "/v1/nodes/{id}/assert", Access.OwnNode, "Internal: re-register a node's endpoints after a restore", async call =>
         {
             call.MayActFor(call.Route("id"));
-            var request = await call.BodyAsync(Default.AssertRequest, strict: false, most: MaxReportBytes);
+            var request = await call.BodyAsync(Default.AssertRequest, strict: false, max: MaxReportBytes);
             if (request.Incarnation != call.Current.Incarnation)
                 throw Refuse.Conflict("other-incarnation", "incarnation",
                     request.Incarnation.ToString(System.Globalization.CultureInfo.InvariantCulture),

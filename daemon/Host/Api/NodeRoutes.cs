@@ -118,7 +118,7 @@ internal static class NodeRoutes
             Query: [new("network", "network name or id; required if the name exists on several networks")]),
         new(Post, "/v1/compare", Access.Local, "Resync the kernel with the desired state now and repair differences", call =>
         {
-            daemon.RequireAgent().Reconciler.Mend();
+            daemon.RequireAgent().Reconciler.Repair();
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
             return Task.CompletedTask;
         }, Success: StatusCodes.Status204NoContent),

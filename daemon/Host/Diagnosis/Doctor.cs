@@ -21,7 +21,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
     public const string MovedManagers = "if the managers have moved, 'overlaynet join --token TOKEN MANAGER' points this node to them";
 
     private const int MaxNames = 5;
-    private static readonly TimeSpan PendingTimeout = TimeSpan.FromSeconds(5), PatienceWithManagers = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PendingTimeout = TimeSpan.FromSeconds(5), ManagerTimeout = TimeSpan.FromSeconds(5);
 
     public DoctorReport Examine()
     {
@@ -101,7 +101,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
     private IEnumerable<Finding> Lag()
     {
         var snapshot = agent.Follower.Current;
-        if (agent.Follower.Silent > PatienceWithManagers && !agent.Heartbeat.IsNodeRemoved)
+        if (agent.Follower.Silent > ManagerTimeout && !agent.Heartbeat.IsNodeRemoved)
         {
             yield return new Finding
             {

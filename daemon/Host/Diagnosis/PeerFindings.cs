@@ -15,14 +15,14 @@ internal static class PeerFindings
         .. agent.Follower.Current.Peers.Values.OrderBy(peer => peer.Name, StringComparer.Ordinal).Select(peer => new PeerReport(
             peer.Name, peer.Allow, [.. peer.Site.Exports.Select(export => export.Name)],
             peer.Site.Nodes.Where(_ => peer.NodeNumbers.ContainsKey(agent.Membership.NodeId)).DistinctBy(node => node.Name)
-                .ToDictionary(node => node.Name, node => PeerWays.Word(agent.PeerProber.Ways.To(peer, node))),
+                .ToDictionary(node => node.Name, node => PeerRoutes.Word(agent.PeerProber.Routes.To(peer, node))),
             peer.Silence, peer.ManagerAddresses(), MtuTo(agent, peer))),
     ];
 
     public static IEnumerable<PartStatus> Parts(NodeAgent agent, long revision) =>
         from peer in Reports(agent)
         let trouble = Of(peer).FirstOrDefault()
-        let isCutOff = !agent.PeerProber.Ways.HasTunnel
+        let isCutOff = !agent.PeerProber.Routes.HasTunnel
         select new PartStatus
         {
             Name = $"peer {peer.Name}",
@@ -38,7 +38,7 @@ internal static class PeerFindings
     public static IEnumerable<Finding> Of(NodeAgent agent)
     {
         var (snapshot, reports) = (agent.Follower.Current, Reports(agent));
-        return OfPorts(snapshot).Concat(OfServices(snapshot, agent.PeerProber.Ways)).Concat(reports.SelectMany(Of))
+        return OfPorts(snapshot).Concat(OfServices(snapshot, agent.PeerProber.Routes)).Concat(reports.SelectMany(Of))
             .Concat(OfMtus(snapshot, reports));
     }
 
@@ -90,7 +90,7 @@ internal static class PeerFindings
 
     private static int? MtuTo(NodeAgent agent, Peer peer) =>
         agent.Follower.Current.Nodes.GetValueOrDefault(agent.Membership.NodeId) is { } self && peer.NodeNumbers.ContainsKey(self.Id)
-            ? agent.PeerProber.Ways.MtuTo(peer, self.Address, self.UnderlayMtu)
+            ? agent.PeerProber.Routes.MtuTo(peer, self.Address, self.UnderlayMtu)
             : null;
 
     /// <summary>IPv6 senders never go below 1280 bytes, and only TCP can be told to use less.</summary>
@@ -151,5 +151,5 @@ internal static class PeerFindings
     }
 
     private static List<string> Lost(PeerReport peer) =>
-        [.. peer.Ways.Where(way => way.Value == PeerWays.Word(null)).Select(way => way.Key)];
+        [.. peer.Ways.Where(route => route.Value == PeerRoutes.Word(null)).Select(route => route.Key)];
 }

@@ -56,7 +56,7 @@ internal static class StatusBuilder
             Networks = [.. snapshot.Networks.Values.OrderBy(network => network.Name, StringComparer.Ordinal)
                 .Select(network => OfNetwork(agent, snapshot, network))],
             Services = [.. snapshot.Services.Values.OrderBy(service => service.Name, StringComparer.Ordinal)
-                .Select(service => OfService(snapshot, service, agent.PeerProber.Ways, paths[service.Id].FirstOrDefault()))],
+                .Select(service => OfService(snapshot, service, agent.PeerProber.Routes, paths[service.Id].FirstOrDefault()))],
             PendingRemovals = pending.Contains(true) ? [.. pending[true]] : null,
             Missing = [.. agent.Features.Where(feature => !feature.Present).Select(feature => $"{feature.Name}: {feature.Otherwise}")],
         };

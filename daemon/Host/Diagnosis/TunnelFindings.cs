@@ -37,7 +37,7 @@ internal static class TunnelFindings
         var indirect = report.Peers.Where(peer => !peer.Connected).Select(peer => peer.Node).Intersect(
             from peer in agent.Follower.Current.Peers.Values
             from node in peer.Site.Nodes
-            where agent.PeerProber.Ways.To(peer, node) > 0
+            where agent.PeerProber.Routes.To(peer, node) > 0
             select $"{peer.Name}/{node.Name}").Count();
         yield return new PartStatus
         {

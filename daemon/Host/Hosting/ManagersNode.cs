@@ -17,7 +17,7 @@ internal sealed class ManagersNode(NodeAgent agent) : IManagersNode
 
     public bool IsWitness => agent.IsWitness;
 
-    public IPeerRoutes PeerRoutes => agent.PeerProber.Ways;
+    public IPeerRoutes PeerRoutes => agent.PeerProber.Routes;
 
     public IReadOnlyList<RealServerStatistics> ReadFlows(string serviceId) => agent.Plane.ReadFlows(serviceId);
 

@@ -64,7 +64,7 @@ internal sealed partial class Member
             $"node name or address changed from {before.NodeName} at {before.Address} to {self.Name} at {self.Address}");
         if (self.Address.Equals(before.Address) && self.HostAddress.Equals(before.HostAddress))
             return;
-        Agent.Reconciler.Mend();
+        Agent.Reconciler.Repair();
         await StopListenerAsync();
         await StartListenerAsync();
     }

@@ -92,7 +92,7 @@ internal sealed partial class Member : IAsyncDisposable
             CopyIsStale = () => Agent.Follower.Stale || !(Agent.Follower.SinceContact < TimeSpan.FromSeconds(5)),
             Flows = Agent.Plane.ReadFlows,
             HealthViews = Agent.Health,
-            PeerRoutes = () => Agent.PeerProber.Ways,
+            PeerRoutes = () => Agent.PeerProber.Routes,
             Starting = () => _manager is not { } manager ? "this node is not a manager"
                 : manager.Store.Trouble is { Length: > 0 } trouble ? trouble
                 : "the manager is still opening the cluster database",

@@ -27,7 +27,7 @@ namespace OverlayNet.Daemon.Hosting;
 internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider time, ILoggerFactory loggers) : INodeControl, IAsyncDisposable
 {
     private static readonly TimeSpan MaxApplyTime = TimeSpan.FromSeconds(90);
-    private static readonly TimeSpan ManagerPatience = TimeSpan.FromSeconds(45);
+    private static readonly TimeSpan ManagerTimeout = TimeSpan.FromSeconds(45);
     private readonly ILogger _logger = loggers.CreateLogger<NodeDaemon>();
     private readonly SemaphoreSlim _membershipGate = new(1, 1);
     private readonly List<PluginServer> _dockerPlugins = [];
@@ -171,7 +171,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             }
             await store.DisposeAsync();
             await StartMemberAsync(identity, null);
-            await _member!.Manager!.Ready.WaitAsync(ManagerPatience, time, cancellation);
+            await _member!.Manager!.Ready.WaitAsync(ManagerTimeout, time, cancellation);
             return true;
         }
         finally
@@ -218,7 +218,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             await target.JoinAsync(async (token, host) =>
                 await StartMemberAsync(await JoinClient.JoinAsync(options.State, token, host, details, cancellation), null));
             if (_member?.Manager is { } manager)
-                await manager.Ready.WaitAsync(ManagerPatience, time, cancellation);
+                await manager.Ready.WaitAsync(ManagerTimeout, time, cancellation);
             return true;
         }
         catch (TimeoutException)

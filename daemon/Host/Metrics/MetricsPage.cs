@@ -38,7 +38,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
             return page.ToString();
         var snapshot = agent.Follower.Current;
         OfAgent(page, agent, snapshot);
-        OfCatalog(page, snapshot, agent.PeerProber.Ways);
+        OfCatalog(page, snapshot, agent.PeerProber.Routes);
         SummaryMetrics.Write(page, SummaryView.Of(agent.Follower));
         OfTraffic(page, agent, snapshot);
         OfDns(page, agent);

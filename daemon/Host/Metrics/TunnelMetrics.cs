@@ -9,7 +9,7 @@ namespace OverlayNet.Daemon.Metrics;
 /// <summary>The metrics of WireGuard tunnels and peer clusters.</summary>
 internal static class TunnelMetrics
 {
-    private static readonly string[] Routes = [PeerWays.Word(0), PeerWays.Word(1), PeerWays.Word(null)];
+    private static readonly string[] Routes = [PeerRoutes.Word(0), PeerRoutes.Word(1), PeerRoutes.Word(null)];
 
     public static void Write(Exposition page, NodeAgent agent)
     {
@@ -27,7 +27,7 @@ internal static class TunnelMetrics
             where PeeringRules.FailoverOf(service) is not null
             let network = snapshot.Networks[service.NetworkId]
             where LocalNetworks.Builds(snapshot, agent.Membership.NodeId, network)
-            let active = snapshot.BackendsOf(service, agent.PeerProber.Ways).ActiveRemote?.Peer
+            let active = snapshot.BackendsOf(service, agent.PeerProber.Routes).ActiveRemote?.Peer
             from remote in service.Peering!.Remotes
             select new Sample(remote.Peer == active ? 1 : 0, ("network", network.Name), ("service", service.Name), ("peer", remote.Peer)));
     }

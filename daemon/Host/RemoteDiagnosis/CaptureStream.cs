@@ -20,12 +20,12 @@ internal sealed class CaptureStream(string socket, string state)
     public const string ContentType = "application/x-pcapng";
 
     /// <summary>The most at once, of all callers.</summary>
-    public const int Most = 4;
+    public const int Max = 4;
     public const int DefaultMegabytes = 256, MaxMegabytes = 4096;
-    private const int LongestFrame = 262144, LeastSnap = 64, LongestText = 2000, Chunk = 1 << 16;
+    private const int LongestFrame = 262144, MinSnap = 64, LongestText = 2000, Chunk = 1 << 16;
     private static readonly DurationRange Duration = new("1s", "1h") { WholeSeconds = true };
     private static readonly string[] Objects = ["service", "endpoint", "network", "node", "vip"];
-    private readonly SemaphoreSlim _places = new(Most, Most);
+    private readonly SemaphoreSlim _places = new(Max, Max);
 
     /// <summary>The query of a capture, both on the node that is asked and on the one that captures.</summary>
     public static QueryParameter[] Parameters { get; } =
@@ -43,10 +43,10 @@ internal sealed class CaptureStream(string socket, string state)
     public async Task AnswerAsync(ApiCall call, NodeAgent agent)
     {
         var arguments = Arguments(call.Query);
-        var most = Limit("megabytes", call.Query("megabytes"), 1, MaxMegabytes, DefaultMegabytes) * 1_000_000L;
+        var max = Limit("megabytes", call.Query("megabytes"), 1, MaxMegabytes, DefaultMegabytes) * 1_000_000L;
         if (!await _places.WaitAsync(TimeSpan.Zero, call.Aborted))
             throw Refuse.Conflict("too-many-captures", "node", agent.Membership.NodeName,
-                string.Create(CultureInfo.InvariantCulture, $"{Most} packet captures are already running on this node"),
+                string.Create(CultureInfo.InvariantCulture, $"{Max} packet captures are already running on this node"),
                 "stop one of the running captures");
         try
         {
@@ -56,7 +56,7 @@ internal sealed class CaptureStream(string socket, string state)
             {
                 agent.Events.Append("capture", "start", agent.Membership.NodeName,
                     $"packet capture started for {call.By} from {call.From}: {string.Join(' ', arguments)}");
-                await PassAsync(process, call.Context.Response, most, agent.Membership.NodeName, ends.Token);
+                await PassAsync(process, call.Context.Response, max, agent.Membership.NodeName, ends.Token);
             }
             finally
             {
@@ -85,7 +85,7 @@ internal sealed class CaptureStream(string socket, string state)
         List<string> arguments =
         [
             $"--duration={Text((int)duration.TotalSeconds)}",
-            $"--snap={Text(Limit("snap", query("snap"), LeastSnap, LongestFrame, LongestFrame))}",
+            $"--snap={Text(Limit("snap", query("snap"), MinSnap, LongestFrame, LongestFrame))}",
         ];
         foreach (var name in (string[])[.. Objects, "filter"])
         {
@@ -99,10 +99,10 @@ internal sealed class CaptureStream(string socket, string state)
         return arguments;
     }
 
-    private static int Limit(string name, string? text, int least, int most, int otherwise) => text is null ? otherwise
-        : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= least && number <= most ? number
+    private static int Limit(string name, string? text, int min, int max, int otherwise) => text is null ? otherwise
+        : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min && number <= max ? number
         : throw Refuse.Invalid("invalid-query", name, text, "the value is out of range",
-            string.Create(CultureInfo.InvariantCulture, $"give a number from {least} to {most}"));
+            string.Create(CultureInfo.InvariantCulture, $"give a number from {min} to {max}"));
 
     private Process Start(List<string> arguments)
     {
@@ -120,7 +120,7 @@ internal sealed class CaptureStream(string socket, string state)
         }
     }
 
-    private static async Task PassAsync(Process process, HttpResponse response, long most, string node, CancellationToken cancel)
+    private static async Task PassAsync(Process process, HttpResponse response, long max, string node, CancellationToken cancel)
     {
         process.StandardInput.Close();
         var said = process.StandardError.ReadToEndAsync(cancel);
@@ -130,7 +130,7 @@ internal sealed class CaptureStream(string socket, string state)
         {
             long sent = 0;
             int read;
-            while ((read = await output.ReadAsync(buffer, cancel)) > 0 && sent + read <= most)
+            while ((read = await output.ReadAsync(buffer, cancel)) > 0 && sent + read <= max)
             {
                 if (sent == 0)
                     response.ContentType = ContentType;

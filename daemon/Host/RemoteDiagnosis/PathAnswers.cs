@@ -10,7 +10,7 @@ namespace OverlayNet.Daemon.RemoteDiagnosis;
 /// seen of theirs.</summary>
 internal sealed class PathAnswers
 {
-    private const int Most = 32, LongestToken = 64;
+    private const int Max = 32, LongestToken = 64;
     private static readonly TimeSpan Kept = TimeSpan.FromSeconds(10);
     private readonly ConcurrentDictionary<string, Task<int>> _running = [];
     private long _last;
@@ -30,8 +30,8 @@ internal sealed class PathAnswers
         if (request.Token.Length is 0 or > LongestToken || request.Token.Length % 2 != 0 || !request.Token.All(char.IsAsciiHexDigit))
             throw Refuse.Invalid("invalid-probe", "token", null, "the probe token is not a hexadecimal number",
                 $"send a token of up to {LongestToken} hexadecimal digits");
-        if (_running.Count >= Most)
-            throw Refuse.Conflict("too-many-probes", "node", null, $"{Most} path probes are already running on this node",
+        if (_running.Count >= Max)
+            throw Refuse.Conflict("too-many-probes", "node", null, $"{Max} path probes are already running on this node",
                 "try again in a second");
         var socket = PathSocket.Open(snapshot, self, caller, request.Network, request.Family, Convert.FromHexString(request.Token));
         var id = Interlocked.Increment(ref _last).ToString(CultureInfo.InvariantCulture);

@@ -14,7 +14,7 @@ internal sealed class PathSocket : IDisposable
     public const int Count = 5;
 
     /// <summary>How long each end counts.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(1.5);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1.5);
     private static readonly TimeSpan Between = TimeSpan.FromMilliseconds(20);
     private readonly Socket _socket;
     private readonly IPAddress _peer;
@@ -59,7 +59,7 @@ internal sealed class PathSocket : IDisposable
     public async Task<int> ExchangeAsync(int port, CancellationToken cancel)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(Timeout);
         var counting = CountAsync(limit.Token);
         for (byte i = 0; i < Count; i++)
         {

@@ -15,7 +15,7 @@ namespace OverlayNet.Daemon.RemoteDiagnosis;
 /// <summary>The local routes that ask another node: what <see cref="RemoteDiagnosisRoutes"/> answers, to whoever may use this node's socket.</summary>
 internal static class RemoteDiagnosisCalls
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     public static IReadOnlyList<ApiRoute> For(ILocalNode daemon) =>
     [
@@ -126,7 +126,7 @@ internal static class RemoteDiagnosisCalls
     private static CancellationTokenSource Limit(ApiCall call)
     {
         var limit = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(Timeout);
         return limit;
     }
 

@@ -22,7 +22,7 @@ internal sealed class ConsulView
         HasLeader = Age < MaxSilence && !agent.Follower.Stale;
         if (isLocal)
             Snapshot = Snapshot.WithRegistrations(agent.Membership.NodeId, call.Runtime.Store.All.Values.Select(one => one.ToContract()));
-        Catalog = new ConsulCatalog(Snapshot, dc, call.Query("ns") is var ns && ns is "default" or "*" ? null : ns, agent.PeerProber.Ways)
+        Catalog = new ConsulCatalog(Snapshot, dc, call.Query("ns") is var ns && ns is "default" or "*" ? null : ns, agent.PeerProber.Routes)
         {
             NodeMeta = call.All("node-meta"),
         };

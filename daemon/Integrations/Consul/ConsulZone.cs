@@ -13,7 +13,7 @@ internal sealed class ConsulZone(NodeAgent agent) : IDynamicZone
 
     public ZoneAnswer Answer(ZoneQuery query)
     {
-        var (snapshot, routes, names) = (agent.Follower.Current, agent.PeerProber.Ways, _latest);
+        var (snapshot, routes, names) = (agent.Follower.Current, agent.PeerProber.Routes, _latest);
         if (names?.IsFor(snapshot, routes) != true)
             _latest = names = new ConsulDns(snapshot, routes);
         var answer = new ZoneAnswer(Rcode.ServFail, []);

@@ -10,7 +10,7 @@ namespace OverlayNet.Daemon.Federation;
 /// <summary>What this cluster tells a peer, and what it takes from one. Pure.</summary>
 internal static class Offers
 {
-    private const int MostAuthorityCharacters = 16384, MaxAffinitySeconds = 86400;
+    private const int MaxAuthorityCharacters = 16384, MaxAffinitySeconds = 86400;
 
     /// <summary>Before anything is exported or imported.</summary>
     public static PeerSite Site(Snapshot snapshot, string authorities) => new(authorities,
@@ -81,7 +81,7 @@ internal static class Offers
         CheckAuthorities(site.Authorities);
         Require("managers", site.Managers.Count is > 0 and <= PeeringRules.MaxAddresses && site.Managers.All(manager =>
             IPEndPoint.TryParse(manager ?? "", out var at) && at.Port > 0 && IsOfAnotherHost(at.Address)));
-        Require("nodes", site.Nodes.All(node => node is { Number: > 0 and <= PeeringRules.MostNodes }
+        Require("nodes", site.Nodes.All(node => node is { Number: > 0 and <= PeeringRules.MaxNodes }
             && IsOfAnotherHost(node.Tunnel.Address ?? node.Address)
             && node.Networks.All(network => network is not null && IsPlace(network.Number, network.Vni))
             && AreDistinct(node.Networks, network => network.Vni))
@@ -103,19 +103,19 @@ internal static class Offers
             Require("affinity", export.AffinitySeconds is >= 0 and <= MaxAffinitySeconds
                 && (export.Scheduler is null || ImportSettings.IsHash(export.Scheduler)));
         }
-        Require("usage", site.Usage is not { } usage || (usage.Exports.Count <= PeeringRules.MostNumbers
-            && usage.Rotations.Count <= PeeringRules.MostNodes && usage.Behind.Count <= PeeringRules.MostNodes));
+        Require("usage", site.Usage is not { } usage || (usage.Exports.Count <= PeeringRules.MaxNumbers
+            && usage.Rotations.Count <= PeeringRules.MaxNodes && usage.Behind.Count <= PeeringRules.MaxNodes));
         foreach (var id in site.Usage?.Behind.Concat(site.Usage.Rotations.Keys) ?? [])
             Names.Id("usage", id);
         Require("services", offer.Services.All(service => service is not null
-            && service.Servers.All(server => server is { Node: > 0 and <= PeeringRules.MostNodes, Weight: >= 0 and <= Names.MaxWeight }
+            && service.Servers.All(server => server is { Node: > 0 and <= PeeringRules.MaxNodes, Weight: >= 0 and <= Names.MaxWeight }
                 && server.MissingIpVersion is 0 or 4 or 6)
             && AreDistinct(service.Servers, server => server.Node)) && AreDistinct(offer.Services, service => service.Export));
     }
 
     /// <inheritdoc cref="Check"/>
     public static void CheckAuthorities(string pem) =>
-        Require("authorities", pem.Length <= MostAuthorityCharacters && AreCertificates(pem));
+        Require("authorities", pem.Length <= MaxAuthorityCharacters && AreCertificates(pem));
 
     private static int MissingIpVersion(Network network, List<Backend> backends) =>
         (backends.Exists(one => one.Serves(AddressFamily.InterNetwork)), backends.Exists(one => one.Serves(AddressFamily.InterNetworkV6)))
@@ -130,7 +130,7 @@ internal static class Offers
         [.. numbers.OrderBy(entry => entry.Value).Select(entry => objects.GetValueOrDefault(entry.Key)).OfType<T>()];
 
     private static bool IsPlace(int number, int vni) =>
-        number is > 0 and <= PeeringRules.MostNumbers && vni is > 0 and <= NetworkSettings.MaxVni;
+        number is > 0 and <= PeeringRules.MaxNumbers && vni is > 0 and <= NetworkSettings.MaxVni;
 
     private static bool AreDistinct<T, TKey>(IReadOnlyList<T> items, Func<T, TKey> key) => items.DistinctBy(key).Count() == items.Count;
 

@@ -15,9 +15,9 @@ namespace OverlayNet.Daemon.Federation;
 /// <param name="secret">Null: the two are no peers yet.</param>
 internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadOnlyList<string> managers, string? secret) : IDisposable
 {
-    private const int MostAnswerBytes = 64 << 20;
+    private const int MaxAnswerBytes = 64 << 20;
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(3), CommandTimeout = TimeSpan.FromSeconds(40);
-    private readonly HttpClient _http = new(handler) { MaxResponseContentBufferSize = MostAnswerBytes };
+    private readonly HttpClient _http = new(handler) { MaxResponseContentBufferSize = MaxAnswerBytes };
     private int _first;
 
     /// <summary>Whether a request failed because the peer did not accept the secret, or showed a certificate of an unknown CA.</summary>

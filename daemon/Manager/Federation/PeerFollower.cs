@@ -23,7 +23,7 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500), Silent = TimeSpan.FromSeconds(5),
         AfterFailure = TimeSpan.FromSeconds(2), ManagerSilent = TimeSpan.FromSeconds(3);
 
-    // By the hash of the secret: a cluster that is removed and added again begins anew.
+    // By the hash of the secret: a cluster that is removed and added again begins again.
     private readonly ConcurrentDictionary<string, Contact> _contacts = [];
     private readonly RelayUpkeep _relays = new(registry);
 

@@ -21,7 +21,7 @@ internal static class PeerNumbers
             && (PeeringRules.IsGateway(node) || networks.Any(id => LocalNetworks.IsOn(snapshot, node.Id, snapshot.Networks[id]))));
         var exported = services.Where(service => PeeringRules.Exports(service, peer.Name)).Select(service => service.Id);
         var last = peer.LastNumber > 0 ? peer.LastNumber : peer.Numbers.Values.DefaultIfEmpty().Max();
-        var free = isUsageCurrent ? After(last, PeeringRules.MostNumbers).Except(peer.Site.Usage?.Exports ?? []) : [];
+        var free = isUsageCurrent ? After(last, PeeringRules.MaxNumbers).Except(peer.Site.Usage?.Exports ?? []) : [];
         var numbers = Assign(peer.Numbers, [.. networks, .. exported], free, ref last);
         return WithNodes(snapshot, peer, [.. nodes.Select(node => node.Id)]) with { Numbers = numbers, LastNumber = last };
     }
@@ -61,7 +61,7 @@ internal static class PeerNumbers
         var known = peer.NodeNumbers.Concat(peer.IdleNodeNumbers?.AsEnumerable() ?? [])
             .DistinctBy(entry => entry.Key).DistinctBy(entry => entry.Value).ToDictionary();
         var last = known.Values.DefaultIfEmpty().Max();
-        var all = Assign(known, [.. ids, .. known.Keys.Where(snapshot.Nodes.ContainsKey)], After(last, PeeringRules.MostNodes), ref last)
+        var all = Assign(known, [.. ids, .. known.Keys.Where(snapshot.Nodes.ContainsKey)], After(last, PeeringRules.MaxNodes), ref last)
             .ToLookup(entry => ids.Contains(entry.Key));
         return peer with { NodeNumbers = all[true].ToDictionary(), IdleNodeNumbers = all[false].Any() ? all[false].ToDictionary() : null };
     }

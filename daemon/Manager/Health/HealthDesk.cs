@@ -66,8 +66,8 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
     }
 
     /// <summary>Waits until something else is asked of a node than in version <paramref name="after"/>.</summary>
-    public Task<ProbeTasks> TasksAsync(string nodeId, long after, TimeSpan patience, CancellationToken cancellation) =>
-        Board(nodeId).AfterAsync(after, patience, _time, cancellation);
+    public Task<ProbeTasks> TasksAsync(string nodeId, long after, TimeSpan timeout, CancellationToken cancellation) =>
+        Board(nodeId).AfterAsync(after, timeout, _time, cancellation);
 
     private async Task StoreIpVersionsAsync(string nodeId, IReadOnlyDictionary<string, int> versions)
     {

@@ -33,7 +33,7 @@ internal sealed class TaskBoard
         changed.SetResult();
     }
 
-    public async Task<ProbeTasks> AfterAsync(long version, TimeSpan patience, TimeProvider time, CancellationToken cancellation)
+    public async Task<ProbeTasks> AfterAsync(long version, TimeSpan timeout, TimeProvider time, CancellationToken cancellation)
     {
         Task changed;
         lock (_gate)
@@ -44,7 +44,7 @@ internal sealed class TaskBoard
         }
         try
         {
-            await changed.WaitAsync(patience, time, cancellation);
+            await changed.WaitAsync(timeout, time, cancellation);
         }
         catch (TimeoutException)
         {

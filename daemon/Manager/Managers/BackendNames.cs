@@ -15,7 +15,7 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
     EventLogger events, TimeProvider time)
 {
     /// <summary>A name is not asked for more often, whatever its answer allows, nor more seldom.</summary>
-    public static readonly TimeSpan Least = TimeSpan.FromSeconds(5), Most = TimeSpan.FromMinutes(5);
+    public static readonly TimeSpan Min = TimeSpan.FromSeconds(5), Max = TimeSpan.FromMinutes(5);
 
     /// <summary>How long a manager may be silent before the next one takes over.</summary>
     private static readonly TimeSpan SilentAfter = TimeSpan.FromSeconds(5);
@@ -50,7 +50,7 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
                 $"{string.Join("; ", refused.Select(entry => $"{entry.address}: {entry.Problem}"))}";
         Say(snapshot, host, problem);
         _dueAt[host] = time.GetTimestamp() +
-            (long)(Math.Clamp(ttl.TotalSeconds, Least.TotalSeconds, Most.TotalSeconds) * time.TimestampFrequency);
+            (long)(Math.Clamp(ttl.TotalSeconds, Min.TotalSeconds, Max.TotalSeconds) * time.TimestampFrequency);
         // Nothing at all is no answer: the last good one stays. What is refused goes, even if it was all.
         if (addresses.Count == 0)
             return;

@@ -144,7 +144,7 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
     }
 
     /// <summary>The CAs it trusts (<see cref="TrustBundle.Hash"/>): those there were when it was started, since it reads its own
-    /// certificate anew but not these. Empty: unknown.</summary>
+    /// certificate again but not these. Empty: unknown.</summary>
     public string Trust
     {
         get

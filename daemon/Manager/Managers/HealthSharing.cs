@@ -14,7 +14,7 @@ namespace OverlayNet.Daemon.Managers;
 /// </summary>
 internal sealed class HealthSharing(Func<Snapshot> registry, string nodeId, HttpClient http, TimeProvider time, CancellationToken stop)
 {
-    private const int MostQueued = 1024, MostAtOnce = 256;
+    private const int MaxQueued = 1024, MaxAtOnce = 256;
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(1.5), Rest = TimeSpan.FromSeconds(1);
     private readonly ConcurrentDictionary<string, Channel<HealthReport>> _queues = new();
 
@@ -31,7 +31,7 @@ internal sealed class HealthSharing(Func<Snapshot> registry, string nodeId, Http
     private Channel<HealthReport> Open(string peer)
     {
         var queue = Channel.CreateBounded<HealthReport>(
-            new BoundedChannelOptions(MostQueued) { FullMode = BoundedChannelFullMode.DropOldest, SingleReader = true });
+            new BoundedChannelOptions(MaxQueued) { FullMode = BoundedChannelFullMode.DropOldest, SingleReader = true });
         _ = Supervisor.LoopAsync("health reports to managers", _ => SendAsync(peer, queue), stop, time);
         return queue;
     }
@@ -42,7 +42,7 @@ internal sealed class HealthSharing(Func<Snapshot> registry, string nodeId, Http
         while (await queue.Reader.WaitToReadAsync(stop))
         {
             batch.Clear();
-            while (batch.Count < MostAtOnce && queue.Reader.TryRead(out var report))
+            while (batch.Count < MaxAtOnce && queue.Reader.TryRead(out var report))
                 batch.Add(report);
             // Who is no manager any more is passed nothing; a queue that waits costs nothing.
             if (registry().Nodes.GetValueOrDefault(peer) is { Role: NodeRole.Manager } node && !await PostAsync(node, batch))

@@ -9,7 +9,7 @@ internal sealed partial class ManagerStore
 {
     /// <summary>
     /// Moves the registry from SQLite to an etcd of one member, under way: what there is is copied while writing goes on; then writing
-    /// ends (sealed), what is waiting waits, and the changes since then follow; the record is replaced; everybody reads the whole anew.
+    /// ends (sealed), what is waiting waits, and the changes since then follow; the record is replaced; everybody reads the whole again.
     /// </summary>
     /// <exception cref="RegistryStoreException">It could not be done; SQLite goes on as before.</exception>
     public async Task ConvertAsync(CancellationToken cancel)

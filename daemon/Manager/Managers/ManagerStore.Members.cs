@@ -14,7 +14,7 @@ internal sealed partial class ManagerStore
     private const int MinVoters = 3;
     private const int MaxHangs = 2;
 
-    private static readonly TimeSpan AddPatience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan AddTimeout = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan StabilisationTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan DutyCall = TimeSpan.FromSeconds(30);
     private readonly Dictionary<ulong, long> _suspectSince = [];
@@ -40,7 +40,7 @@ internal sealed partial class ManagerStore
         try
         {
             ThrowIfWithoutPlace(request);
-            // A large registry takes longer than the other's patience, who asks again.
+            // A large registry takes longer than the timeout of the other, which asks again.
             await ConvertAsync(_stop.Token);
             var store = Etcd ?? throw new RegistryStoreException("this manager has not opened the cluster database yet");
             var (started, isStrict) = (_time.GetTimestamp(), false);
@@ -50,7 +50,7 @@ internal sealed partial class ManagerStore
                 {
                     return await AddLearnerAsync(store, request, isStrict, cancel);
                 }
-                catch (GrpcException e) when (_time.GetElapsedTime(started) < AddPatience
+                catch (GrpcException e) when (_time.GetElapsedTime(started) < AddTimeout
                     && (e.IsTransient || e.Code == GrpcCode.FailedPrecondition))
                 {
                     // One learner at a time, and for some seconds after a promotion "unhealthy cluster".
@@ -126,7 +126,7 @@ internal sealed partial class ManagerStore
 
     /// <summary>
     /// Looks after the store, about once a second: this machine's member runs and belongs; the leader's manager removes members that
-    /// are nobody's and mends a full store.
+    /// are nobody's and repairs a full store.
     /// </summary>
     /// <param name="managers">Peer addresses that belong to managers, as the registry says.</param>
     /// <param name="isDiverged">See <see cref="MemberDivergence"/>.</param>
@@ -228,12 +228,12 @@ internal sealed partial class ManagerStore
                     cancel);
             return;
         }
-        await MendSpaceAsync(store, members, cancel);
+        await RepairSpaceAsync(store, members, cancel);
     }
 
     /// <summary>A full store takes no writes: what is superseded is dropped, each member's file shrunk (the leader's last), the alarm taken
     /// back.</summary>
-    private async Task MendSpaceAsync(EtcdStore store, IReadOnlyList<MemberState> members, CancellationToken cancel)
+    private async Task RepairSpaceAsync(EtcdStore store, IReadOnlyList<MemberState> members, CancellationToken cancel)
     {
         var alarms = await store.Client.ReadAsync(EtcdMethods.Alarm, new AlarmRequest(), AlarmResponse.Parser, cancel);
         if (alarms.Alarms.All(a => a.Alarm != AlarmType.Nospace))

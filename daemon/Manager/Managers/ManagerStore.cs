@@ -19,7 +19,7 @@ public delegate Task<StoreJoinResponse> StoreJoin(StoreJoinRequest request, Canc
 internal sealed partial class ManagerStore : IAsyncDisposable
 {
     public const string DatabaseFile = "registry.db";
-    private static readonly TimeSpan PromotePatience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan PromoteTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
@@ -340,7 +340,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             {
                 return;
             }
-            catch (GrpcException) when (_time.GetElapsedTime(started) < PromotePatience)
+            catch (GrpcException) when (_time.GetElapsedTime(started) < PromoteTimeout)
             {
                 // Not in sync with the leader yet, or no leader just now.
                 await Task.Delay(Pause, _time, cancel);

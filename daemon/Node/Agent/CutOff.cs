@@ -35,7 +35,7 @@ internal sealed class CutOff(string state, SnapshotFollower follower, Reconciler
     /// restart.</summary>
     public void Resume()
     {
-        // A file that cannot be read is said, and counting begins anew: the node's other work does not depend on it.
+        // A file that cannot be read is said, and counting begins again: the node's other work does not depend on it.
         Supervisor.Guard(Name, _file, () =>
         {
             if (!File.Exists(_file))
@@ -71,7 +71,7 @@ internal sealed class CutOff(string state, SnapshotFollower follower, Reconciler
         reconciler.SetStopped([.. stop.SelectMany(snapshot.EndpointsOf).Select(endpoint => endpoint.Id)]);
     }
 
-    /// <summary>A daemon that is started anew again and again must not begin to count anew each time.</summary>
+    /// <summary>A daemon that is restarted again and again must not begin to count again each time.</summary>
     private void Remember(Snapshot snapshot, TimeSpan silence)
     {
         var remember = silence >= Remembered

@@ -14,7 +14,7 @@ namespace OverlayNet.Daemon.Agent;
 /// </summary>
 /// <param name="schedule">Age at which a key is replaced; zero: only when asked.</param>
 /// <param name="changed">The keys are other ones: apply and publish them.</param>
-internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFollower follower, Func<PeerWays> routes, Action changed,
+internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFollower follower, Func<PeerRoutes> routes, Action changed,
     EventLogger events, TimeProvider time)
 {
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(500);
@@ -104,7 +104,7 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
             .Where(node => (node.Tunnel?.Keys() ?? [])
                 .Any(key => withOld.Contains(key.PublicKey) && (!withNext.Contains(key.PublicKey) || node.IsBehind)))
             .Select(node => node.Name)
-            .Union(from peer in PeerWays.PeersOf(snapshot, nodeId)
+            .Union(from peer in PeerRoutes.PeersOf(snapshot, nodeId)
                    from node in peer.Site.Nodes
                    let active = behind is null ? old : next
                    where IsUnaware(peer, nodeId, active) || (routes().To(peer, node) > 0 && IsBehind(peer, node, nodeId, active))

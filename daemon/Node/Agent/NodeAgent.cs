@@ -28,7 +28,7 @@ namespace OverlayNet.Daemon.Agent;
 internal sealed partial class NodeAgent : IAsyncDisposable
 {
     private const string CookieSecretFile = "dns-cookie-secret", SysctlsFile = "host-sysctls";
-    private const int CookieSecretLength = 16, MostEagerNodes = 200;
+    private const int CookieSecretLength = 16, MaxEagerNodes = 200;
     private static readonly TimeSpan ManagersWord = TimeSpan.FromSeconds(2);
     private readonly CancellationTokenSource _stop = new();
     private readonly OverlayMonitor _monitor;
@@ -119,7 +119,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                 LocalAddress = Membership.LocalAddress,
                 HostUsesIPv6 = _host.UsesIPv6,
                 KernelHasIPv6 = HostIPv6.IsInKernel,
-                Ways = PeerProber.Ways,
+                PeerRoutes = PeerProber.Routes,
                 Reused = Journal.Reused,
                 Uncommitted = UncommittedNetworks.Of(Journal.Created),
                 RestrictsInheritedForwarding = options.InheritedForwarding == InheritedForwarding.Restrict,
@@ -164,9 +164,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _cutOff = new CutOff(
             options.State, Follower, Reconciler, Heartbeat, Tell, time);
         KeyRotation = TunnelKeys is null ? null
-            : new(TunnelKeys, options.TunnelRotation, Follower, () => PeerProber.Ways, Reconciler.Wake, Tell, time);
+            : new(TunnelKeys, options.TunnelRotation, Follower, () => PeerProber.Routes, Reconciler.Wake, Tell, time);
         var failovers = new FailoverEvents(membership.NodeId, Tell);
-        Reconciler.Applied += _ => failovers.Update(Follower.Current, PeerProber.Ways);
+        Reconciler.Applied += _ => failovers.Update(Follower.Current, PeerProber.Routes);
         Registry = registry;
         _promises = identity is null ? null : new PromisePeers(identity, Follower, loggers);
         FloatingVips = new FloatingVipRunner(membership.NodeId, options.State, Sysctls, _heldAddresses, registry, Follower, Tell, time,
@@ -222,7 +222,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public async Task FollowSettingsAsync()
     {
         var forward = _dnsPlanner.Forward = Forwarding(_options);
-        Reconciler.Mend();
+        Reconciler.Repair();
         Heartbeat.Wake();
         for (var polls = 0; polls < 100 && Follower.Synced && !ReferenceEquals(Dns.Config.Forward, forward); polls++)
             await Task.Delay(TimeSpan.FromMilliseconds(50), _time);
@@ -299,7 +299,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
 
     /// <summary>
     /// The snapshot on disk is a moment older than the kernel: an endpoint that was attached right before a kill would be taken away and
-    /// made anew. So the kernel stays as it is until a manager has spoken, or for a while where none does.
+    /// made again. So the kernel stays as it is until a manager has spoken, or for a while where none does.
     /// </summary>
     private async Task StartReconcilerAsync(CancellationToken cancellation)
     {
@@ -329,7 +329,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                 // Notifications may have been lost.
                 if (change.Network is null)
                     _dnsRedirects.NoteBridgeChange();
-                Reconciler.Mend(change);
+                Reconciler.Repair(change);
                 break;
         }
     }
@@ -339,7 +339,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         foreach (var id in outcome.Gone)
             _writer.Withdraw(id, "its network namespace no longer exists");
         // In a large cluster every change would bring the managers a heartbeat of each node; the next regular one tells it, too.
-        if (Follower.Current.Nodes.Count <= MostEagerNodes)
+        if (Follower.Current.Nodes.Count <= MaxEagerNodes)
             Heartbeat.Wake();
     }
 

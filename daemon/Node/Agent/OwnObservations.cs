@@ -33,9 +33,9 @@ internal static class OwnObservations
                 where backend.IsPassing && agent.Health.Standing(backend.Id) is { Passing: false }
                 select backend.Id),
             UnreachablePeerNodes = Sorted(
-                from peer in PeerWays.PeersOf(snapshot, agent.Membership.NodeId)
+                from peer in PeerRoutes.PeersOf(snapshot, agent.Membership.NodeId)
                 from node in peer.Site.Nodes
-                where !agent.PeerProber.Ways.Reaches(peer, node)
+                where !agent.PeerProber.Routes.Reaches(peer, node)
                 select PeerBackends.IdOf(peer, node)),
         };
     }

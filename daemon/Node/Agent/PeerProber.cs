@@ -28,28 +28,28 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
     // IPPROTO_IPV6, IPV6_MTU_DISCOVER and IPV6_PMTUDISC_PROBE: never fragment, and ignore a cached path MTU.
     private const int IPv6Level = 41, MtuDiscover = 23, Probe = 3;
     private static readonly TimeSpan Round = TimeSpan.FromMilliseconds(500);
-    private Dictionary<(string Peer, string Node, ushort Way), Target> _targets = [];
+    private Dictionary<(string Peer, string Node, ushort Route), Target> _targets = [];
     private TaskCompletionSource _nextChange = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _changes;
 
     /// <summary>A new object only when something is different.</summary>
-    public PeerWays Ways { get; private set; } = file.Read();
+    public PeerRoutes Routes { get; private set; } = file.Read();
 
-    /// <summary>How often <see cref="Ways"/> has changed.</summary>
+    /// <summary>How often <see cref="Routes"/> has changed.</summary>
     public int Changes => Volatile.Read(ref _changes);
 
-    /// <summary>Completes at the next change of <see cref="Ways"/>.</summary>
+    /// <summary>Completes at the next change of <see cref="Routes"/>.</summary>
     public Task Changed => Volatile.Read(ref _nextChange).Task;
 
     /// <summary>Before it runs: this node cannot encrypt, and so reaches no peer.</summary>
-    public void Disable() => Ways = PeerWays.WithoutTunnel;
+    public void Disable() => Routes = PeerRoutes.WithoutTunnel;
 
     public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("ways to data centres", async stop =>
     {
         while (true)
         {
             var change = follower.Changed;
-            if (!Ways.HasTunnel || PeerWays.PeersOf(follower.Current, nodeId).Count == 0)
+            if (!Routes.HasTunnel || PeerRoutes.PeersOf(follower.Current, nodeId).Count == 0)
                 await change.WaitAsync(stop);
             else if (TunnelIdentity() is { } tunnel)
                 await ProbeAsync(tunnel, stop);
@@ -73,7 +73,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
         // .NET refuses to receive on an unbound socket that has sent nothing, as when a peer has no nodes yet.
         socket.Bind(new IPEndPoint(IPAddress.IPv6Any, 0));
         var (request, reply) = (new byte[ushort.MaxValue], new byte[ushort.MaxValue]);
-        while (TunnelIdentity() == tunnel && follower.Current is var snapshot && PeerWays.PeersOf(snapshot, nodeId) is [_, ..] peers)
+        while (TunnelIdentity() == tunnel && follower.Current is var snapshot && PeerRoutes.PeersOf(snapshot, nodeId) is [_, ..] peers)
         {
             _targets = (
                 from peer in peers
@@ -87,7 +87,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
             var self = snapshot.Nodes.GetValueOrDefault(nodeId);
             foreach (var target in _targets.Values)
             {
-                target.Search = self is null || Ways.To(target.Peer, target.Node) != target.Way ? null
+                target.Search = self is null || Routes.To(target.Peer, target.Node) != target.Route ? null
                     : OverlayMtu.OfTunnel(self.Address, self.UnderlayMtu) is var max && target.Search?.Max == max ? target.Search
                     : new PathMtuSearch(max);
             }
@@ -100,18 +100,19 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
 
     /// <summary>A route that is bound to no key is only for nodes of an earlier release.</summary>
     private IEnumerable<GatewayRoute?> WorthProbing(Peer peer, PeerNode node, List<GatewayRoute> routes) =>
-        routes.Where(route => route.IsBound || Ways.To(peer, node) == route.Number || !routes.Exists(other => other.IsBound
+        routes.Where(route => route.IsBound || Routes.To(peer, node) == route.Number || !routes.Exists(other => other.IsBound
             && other.UnboundNumber == route.Number && _targets.GetValueOrDefault((peer.Id, node.Id, other.Number))?.Missed == 0));
 
     /// <summary>Until its first answer, only the route that is in use counts as working.</summary>
-    private Target NewTarget(Peer peer, PeerNode node, ushort way) =>
-        new(peer, node, way) { Missed = Ways.To(peer, node) == way ? MaxMissed / 2 : MaxMissed };
+    private Target NewTarget(Peer peer, PeerNode node, ushort route) =>
+        new(peer, node, route) { Missed = Routes.To(peer, node) == route ? MaxMissed / 2 : MaxMissed };
 
     private async Task RoundAsync(Socket socket, byte[] request, byte[] reply, CancellationToken stop)
     {
         // A node answers only at its active key's address. It may have switched keys while no offer gets here.
         var byAddress = _targets.Values.SelectMany(target => target.Node.Tunnel.Keys(),
-                (target, key) => (Target: target, Address: TunnelAddresses.Of(target.Peer.Id, target.Node.Id, key.Generation, target.Way)))
+                (target, key) => (Target: target,
+                    Address: TunnelAddresses.Of(target.Peer.Id, target.Node.Id, key.Generation, target.Route)))
             .ToLookup(one => one.Address, one => one.Target);
         foreach (var target in _targets.Values)
             target.Missed = Math.Min(target.Missed + 1, MaxMissed);
@@ -163,7 +164,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
     /// <summary>A peer keeps its last MTU while none of its nodes answers, and it does not rise before all of them are measured.</summary>
     private ImmutableDictionary<string, int> TunnelMtus(IEnumerable<Target> chosen) => (
         from peer in chosen.GroupBy(target => target.Peer.Id)
-        let before = Ways.TunnelMtus.GetValueOrDefault(peer.Key, int.MaxValue)
+        let before = Routes.TunnelMtus.GetValueOrDefault(peer.Key, int.MaxValue)
         let mtu = peer.Where(target => !target.IsSilent)
             .Select(target => target.Search?.Mtu is not { } found ? before : found < target.Search.Max ? found : int.MaxValue)
             .DefaultIfEmpty(before).Min()
@@ -177,33 +178,33 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
             .OrderBy(target => (target.IsSilent, target.RoundTripMs is null, target.Gateways?.Cost ?? 0,
                 HashCode.Combine(node.Key, target.Gateways?.UnboundNumber)))
             .First());
-        var chosen = best.ToImmutableDictionary(entry => entry.Key, entry => entry.Value.IsSilent ? null : (ushort?)entry.Value.Way);
+        var chosen = best.ToImmutableDictionary(entry => entry.Key, entry => entry.Value.IsSilent ? null : (ushort?)entry.Value.Route);
         // A peer overtakes the one before it only by a clear margin, or jitter would move the traffic to and fro.
         var nearest = best.Values.Where(target => target is { IsSilent: false, RoundTripMs: not null }).GroupBy(target => target.Peer.Name)
             .OrderBy(peer => (peer.Min(target => target.RoundTripMs) + 10)
-                * Math.Pow(1.2, Ways.ByDistance.TakeWhile(n => n != peer.Key).Count()))
+                * Math.Pow(1.2, Routes.ByDistance.TakeWhile(n => n != peer.Key).Count()))
             .Select(peer => peer.Key).ToImmutableList();
-        var different = best.Where(entry => chosen[entry.Key] != Ways.To(entry.Value.Peer, entry.Value.Node)).ToList();
+        var different = best.Where(entry => chosen[entry.Key] != Routes.To(entry.Value.Peer, entry.Value.Node)).ToList();
         var mtus = TunnelMtus(best.Values);
         var resized = best.Values.Select(target => target.Peer).DistinctBy(peer => peer.Id)
-            .Where(peer => mtus.GetValueOrDefault(peer.Id) != Ways.TunnelMtus.GetValueOrDefault(peer.Id)).ToList();
-        if (different.Count + resized.Count == 0 && nearest.SequenceEqual(Ways.ByDistance))
+            .Where(peer => mtus.GetValueOrDefault(peer.Id) != Routes.TunnelMtus.GetValueOrDefault(peer.Id)).ToList();
+        if (different.Count + resized.Count == 0 && nearest.SequenceEqual(Routes.ByDistance))
             return;
-        Ways = new PeerWays(chosen, nearest) { TunnelMtus = mtus };
+        Routes = new PeerRoutes(chosen, nearest) { TunnelMtus = mtus };
         Interlocked.Increment(ref _changes);
         Interlocked.Exchange(ref _nextChange, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
         changed();
-        file.Write(Ways);
+        file.Write(Routes);
         foreach (var (key, target) in different)
             events(Kinds.Peer, "way", target.Peer.Name,
-                $"route to peer node {target.Node.Name} changed; the route type is now {PeerWays.Word(chosen[key])}", revision);
+                $"route to peer node {target.Node.Name} changed; the route type is now {PeerRoutes.Word(chosen[key])}", revision);
         foreach (var peer in resized)
             events(Kinds.Peer, "mtu", peer.Name, mtus.TryGetValue(peer.Id, out var mtu)
                 ? $"the path to the peer limits containers' packets to {OverlayMtu.InTunnel(mtu)} bytes"
                 : "the path to the peer no longer limits the size of packets", revision);
     }
 
-    private sealed record Target(Peer Peer, PeerNode Node, ushort Way)
+    private sealed record Target(Peer Peer, PeerNode Node, ushort Route)
     {
         /// <summary>Null: the route is direct.</summary>
         public GatewayRoute? Gateways { get; init; }

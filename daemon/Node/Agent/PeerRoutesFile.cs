@@ -5,7 +5,7 @@ using OverlayNet.Daemon.StateFiles;
 
 namespace OverlayNet.Daemon.Agent;
 
-/// <param name="Route">As in <see cref="PeerWays.Chosen"/>.</param>
+/// <param name="Route">As in <see cref="PeerRoutes.Chosen"/>.</param>
 internal sealed record StoredRoute(string Peer, string Node, ushort? Route);
 
 internal sealed record StoredRoutes(int Format, List<StoredRoute> Routes, List<string> ByDistance,
@@ -23,18 +23,18 @@ internal sealed class PeerRoutesFile(string stateDirectory)
     private const int Format = 1;
     private readonly string _path = Path.Combine(stateDirectory, FileName);
 
-    public PeerWays Read() => StateFile.TryRead(_path, PeerRoutesJson.Default.StoredRoutes, Format, one => one.Format) is not { } stored
-        ? PeerWays.Untried
+    public PeerRoutes Read() => StateFile.TryRead(_path, PeerRoutesJson.Default.StoredRoutes, Format, one => one.Format) is not { } stored
+        ? PeerRoutes.Untried
         : new(stored.Routes.OfType<StoredRoute>().DistinctBy(one => (one.Peer, one.Node))
             .ToImmutableDictionary(one => (one.Peer, one.Node), one => one.Route), [.. stored.ByDistance])
         {
             TunnelMtus = (stored.TunnelMtus ?? []).Where(entry => entry.Value >= PathMtuSearch.Min).ToImmutableDictionary(),
         };
 
-    public void Write(PeerWays ways)
+    public void Write(PeerRoutes found)
     {
-        var routes = ways.Chosen.Select(entry => new StoredRoute(entry.Key.Peer, entry.Key.Node, entry.Value));
-        StateFile.TryReplace(_path, new StoredRoutes(Format, [.. routes], [.. ways.ByDistance], ways.TunnelMtus.ToDictionary()),
+        var routes = found.Chosen.Select(entry => new StoredRoute(entry.Key.Peer, entry.Key.Node, entry.Value));
+        StateFile.TryReplace(_path, new StoredRoutes(Format, [.. routes], [.. found.ByDistance], found.TunnelMtus.ToDictionary()),
             PeerRoutesJson.Default.StoredRoutes);
     }
 }

@@ -11,7 +11,7 @@ using OverlayNet.Kernel.WireGuard;
 
 namespace OverlayNet.Daemon.Agent;
 
-/// <param name="NodeId">Keys are of one membership: a machine that joins anew, as a clone does, gets others.</param>
+/// <param name="NodeId">Keys are of one membership: a machine that joins again, as a clone does, gets others.</param>
 /// <param name="SinceUnixMs">When <paramref name="Active"/> was taken into use.</param>
 internal sealed record StoredKeys(int Format, string NodeId, OwnKey Active, long SinceUnixMs, OwnKey? Standby = null);
 

@@ -29,7 +29,7 @@ internal sealed partial class AnsweringDevices(KernelAnswers? kernel, KeeperClie
     private sealed record Answering(AnsweredNetwork Wanted, string Id, IReadOnlyList<string> Links, bool Complete);
 
     /// <summary>
-    /// Attaches what is missing. What cannot be is said once and tried again at the next comparison: the sockets answer all the
+    /// Attaches what is missing. What cannot be is said once and tried again at the next resync: the sockets answer all the
     /// same.
     /// </summary>
     public void Apply(IReadOnlyList<AnsweredNetwork> desired)

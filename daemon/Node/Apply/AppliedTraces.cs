@@ -9,7 +9,7 @@ namespace OverlayNet.Daemon.Apply;
 internal sealed class AppliedTraces
 {
     // Nobody traces so many changes at once; a stream of them while the kernel lags must not grow without end.
-    private const int Most = 256;
+    private const int Max = 256;
     private readonly Lock _gate = new();
     private readonly Queue<(long Revision, ActivityContext Context, RegistryChange? About)> _heard = new();
 
@@ -25,7 +25,7 @@ internal sealed class AppliedTraces
             ChangeTags.Describe(span, about);
         lock (_gate)
         {
-            if (_heard.Count == Most)
+            if (_heard.Count == Max)
                 _heard.Dequeue();
             _heard.Enqueue((message.Revision, context, about));
         }

@@ -32,7 +32,7 @@ internal sealed partial class DataPlane(
     private readonly PartRecord _overlayPart = new("overlay"), _vipPart = new("vip"), _dnsPart = new("dns");
     private Applied? _applied;
     private IPv4View? _ipv4View;
-    private readonly ComparisonRounds _rounds = new(time);
+    private readonly ResyncRounds _rounds = new(time);
 
     // What failed or was damaged is not as remembered, and the next application compares it: everything, or these networks.
     private bool _troubled;
@@ -69,22 +69,23 @@ internal sealed partial class DataPlane(
 
     /// <summary>
     /// Answers again where the daemon before this one did: by the snapshot and on the sockets that it left. What its names point
-    /// at is still in the kernel, and a comparison with that may take longer than a client waits for its answer.
+    /// at is still in the kernel, and a resync may take longer than a client waits for its answer.
     /// </summary>
     public void Resume(Snapshot snapshot)
     {
         snapshot = Usable(snapshot);
-        var config = dnsPlanner.Plan(snapshot, synced: true, time.GetUtcNow(), uncommitted: facts().Uncommitted, ways: facts().Ways);
+        var config = dnsPlanner.Plan(snapshot, synced: true, time.GetUtcNow(), uncommitted: facts().Uncommitted,
+            routes: facts().PeerRoutes);
         dns.Resume(config, AnsweredNetworks(snapshot, config, null, _ => true), dnsPlanner.PlanRedirects(snapshot));
     }
 
-    public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Comparison comparison)
+    public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Resync resync)
     {
         var spans = traces.BeginApply(snapshot.Revision, facts().NodeId);
         try
         {
             // One thread for all parts, which would each start several of their own to enter namespaces.
-            return NetworkNamespace.RunOnThread(() => ApplyAll(Usable(snapshot), suppressed, comparison));
+            return NetworkNamespace.RunOnThread(() => ApplyAll(Usable(snapshot), suppressed, resync));
         }
         finally
         {
@@ -93,28 +94,28 @@ internal sealed partial class DataPlane(
         }
     }
 
-    private ApplyOutcome ApplyAll(Snapshot snapshot, IReadOnlySet<string> suppressed, Comparison comparison)
+    private ApplyOutcome ApplyAll(Snapshot snapshot, IReadOnlySet<string> suppressed, Resync resync)
     {
         var (started, used) = (time.GetTimestamp(), Environment.CpuUsage.TotalTime);
         var node = FactsOf(snapshot);
         var basis = new PlanBasis(snapshot, suppressed);
-        var whole = comparison.Whole || _applied is null || _troubled;
+        var whole = resync.Whole || _applied is null || _troubled;
         var errors = new Dictionary<string, string>();
         // A difference although nothing else is desired than before was made by somebody else.
-        var mending = _applied is { } last && last.Node == node && last.Basis.IsSame(snapshot, suppressed);
+        var repairing = _applied is { } last && last.Node == node && last.Basis.IsSame(snapshot, suppressed);
         var known = !whole && _applied!.Node == node ? _applied : null;
         var overlayNext = OverlayPlanner.Plan(snapshot, node, suppressed, known is null ? null : (known.Basis, known.Overlay));
         var vipNext = VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), known is null ? null : (known.Basis, known.Vip),
-            node.Ways, node.Uncommitted);
-        var turn = comparison.Periodic && !whole ? _rounds.Next(overlayNext.Networks.Select(n => n.Name), snapshot.Revision) : null;
-        var scope = comparison.Notified with
+            node.PeerRoutes, node.Uncommitted);
+        var turn = resync.Periodic && !whole ? _rounds.Next(overlayNext.Networks.Select(n => n.Name), snapshot.Revision) : null;
+        var scope = resync.Notified with
         {
-            Host = comparison.Periodic || comparison.Notified.Host,
-            Networks = comparison.Notified.Networks.Union(_troubledNetworks).Union(turn?.Networks ?? []),
+            Host = resync.Periodic || resync.Notified.Host,
+            Networks = resync.Notified.Networks.Union(_troubledNetworks).Union(turn?.Networks ?? []),
         };
         // Until it is through: a fault on the way leaves what nobody remembers.
         _troubled = true;
-        var pass = new Pass(snapshot, suppressed, node, whole, scope, mending, errors);
+        var pass = new Pass(snapshot, suppressed, node, whole, scope, repairing, errors);
         if (_applied is { } before && !OverlayPlanner.Adds(before.Overlay, overlayNext) && !VipPlanner.Adds(before.Vip, vipNext))
         {
             // Things only go, or nothing changes: names first, paths last.
@@ -130,7 +131,7 @@ internal sealed partial class DataPlane(
             ApplyVip(pass, _applied?.Vip, vipBoth);
             ApplyDns(pass, overlayNext);
             // What was compared a moment ago need not be again.
-            var rest = pass with { Whole = false, Scope = OverlayScope.Nothing, Mending = false };
+            var rest = pass with { Whole = false, Scope = OverlayScope.Nothing, Repairing = false };
             ApplyVip(rest, vipBoth, vipNext);
             ApplyOverlay(rest, overlayBoth, overlayNext);
         }
@@ -143,7 +144,7 @@ internal sealed partial class DataPlane(
             _rounds.Restart();
         // The work is done on several threads. The process's time counts other work too, and the clock's counts waiting: the lesser
         // is nearer. A turn that came together with a change says nothing about what comparing costs.
-        else if (turn is not null && mending && pass.Troubled.Count == 0)
+        else if (turn is not null && repairing && pass.Troubled.Count == 0)
             _rounds.Spent(TimeSpan.FromTicks(Math.Min(took.Ticks, (Environment.CpuUsage.TotalTime - used).Ticks)));
         DaemonInstruments.Apply.Record(took.TotalSeconds, DaemonInstruments.Tag("scope", whole || turn is not null ? "whole" : "change"));
         Log.Applied(logger, snapshot.Revision, whole ? overlayNext.Networks.Count : scope.Networks.Count, took.TotalMilliseconds);
@@ -191,7 +192,7 @@ internal sealed partial class DataPlane(
             _applied is { } last && last.Basis.IsSame(snapshot, suppressed)
                 ? (last.Overlay, last.Vip)
                 : (OverlayPlanner.Plan(snapshot, node, suppressed),
-                    VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), null, node.Ways, node.Uncommitted));
+                    VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), null, node.PeerRoutes, node.Uncommitted));
         var plan = overlay.Plan(wantedOverlay);
         differences.AddRange(plan.Changes.Select(change => ("overlay", change.Network, change.What)));
         differences.AddRange(plan.Errors.Select(error => ("overlay", error.Network, $"{error.What}: {error.Message}")));
@@ -233,14 +234,14 @@ internal sealed partial class DataPlane(
         var report = pass.Whole || before is null ? overlay.Apply(config) : overlay.ApplyChange(before, config, pass.Scope);
         watch(config);
         span?.SetTag("overlaynet.changes", report.Changes.Count);
-        Count("overlay", report.Changes.Count, pass.Mending ? report.Changes.Count : 0, report.Errors.Count);
+        Count("overlay", report.Changes.Count, pass.Repairing ? report.Changes.Count : 0, report.Errors.Count);
         foreach (var change in report.Changes)
         {
-            if (pass.Mending)
+            if (pass.Repairing)
             {
-                // Balancers and listeners may have gone with what was mended.
+                // Balancers and listeners may have gone with what was repaired.
                 pass.Troubled.Add(change.Network);
-                Log.Mended(logger, "overlay", change.Network, change.What);
+                Log.Repaired(logger, "overlay", change.Network, change.What);
                 events("kernel", "mend", change.Network, change.What, revision);
             }
             else
@@ -282,16 +283,16 @@ internal sealed partial class DataPlane(
         var report = balancers.Apply(config with { Compared = pass.Whole ? null : pass.Scope.Networks });
         span?.SetTag("overlaynet.changes", report.Changes.Count);
         // A balancer knows what it had written, so its repairs count also when they come together with a change.
-        foreach (var change in report.Changes.Where(change => change.Mended))
+        foreach (var change in report.Changes.Where(change => change.Repaired))
             events("kernel", "mend", change.Network, $"{change.Balancer}, {change.Where}: {change.What}", config.Revision);
         var failures = report.Errors.Where(error => !error.NamespaceGone).ToList();
-        Count("vip", report.Changes.Count, report.Changes.Count(change => change.Mended), failures.Count);
+        Count("vip", report.Changes.Count, report.Changes.Count(change => change.Repaired), failures.Count);
         foreach (var error in failures)
             pass.Errors.TryAdd($"vip/{error.Network}", error.ToString());
         pass.Troubled.UnionWith(failures.Select(error => error.Network));
         var more = failures.Count > 1 ? $" (and {failures.Count - 1} more; see the log)" : "";
         _vipPart.Done(revision, failures.Count > 0 ? $"{failures[0]}{more}" : null, time.GetUtcNow());
-        // What is due by time (report.NextDue, the end of a drain; the next step of a slow start) is done by the comparison that comes
+        // What is due by time (report.NextDue, the end of a drain; the next step of a slow start) is done by the resync that comes
         // every few seconds.
         Vip = report;
     }
@@ -299,7 +300,8 @@ internal sealed partial class DataPlane(
     private void ApplyDns(Pass pass, OverlayConfig overlayConfig)
     {
         using var span = Traces.Child("apply dns");
-        var config = dnsPlanner.Plan(pass.Snapshot, synced: true, time.GetUtcNow(), pass.Suppressed, pass.Node.Uncommitted, pass.Node.Ways);
+        var config = dnsPlanner.Plan(pass.Snapshot, synced: true, time.GetUtcNow(), pass.Suppressed, pass.Node.Uncommitted,
+            pass.Node.PeerRoutes);
         var networks = AnsweredNetworks(pass.Snapshot, config, overlayConfig, name => pass.Whole || pass.Scope.Networks.Contains(name));
         if (dns.Apply(config, networks, dnsPlanner.PlanRedirects(pass.Snapshot, pass.Suppressed), pass.Compares) is not { } failures)
         {
@@ -315,10 +317,10 @@ internal sealed partial class DataPlane(
         _dnsPart.Done(pass.Snapshot.Revision, failures is [var first, ..] ? $"{first.Subject}: {first.Message}" : null, time.GetUtcNow());
     }
 
-    private static void Count(string part, int changes, int mended, int errors)
+    private static void Count(string part, int changes, int repaired, int errors)
     {
         DaemonInstruments.Changes.Add(changes, DaemonInstruments.Tag("part", part));
-        DaemonInstruments.Mends.Add(mended, DaemonInstruments.Tag("part", part));
+        DaemonInstruments.Repairs.Add(repaired, DaemonInstruments.Tag("part", part));
         DaemonInstruments.Errors.Add(errors, DaemonInstruments.Tag("part", part));
     }
 
@@ -342,7 +344,7 @@ internal sealed partial class DataPlane(
 
     /// <summary>One application under way.</summary>
     private sealed record Pass(Snapshot Snapshot, IReadOnlySet<string> Suppressed, NodeFacts Node, bool Whole,
-        OverlayScope Scope, bool Mending, Dictionary<string, string> Errors)
+        OverlayScope Scope, bool Repairing, Dictionary<string, string> Errors)
     {
         /// <summary>Balancers and names have something to look at, whether or not their plans changed.</summary>
         public bool Compares => Whole || Scope.Host || !Scope.Networks.IsEmpty;
@@ -381,7 +383,7 @@ internal sealed partial class DataPlane(
         public static partial void Changed(ILogger logger, string part, string network, string what);
 
         [LoggerMessage(2, LogLevel.Warning, "{Part}: network {Network}: repaired kernel state that was changed outside OverlayNet: {What}")]
-        public static partial void Mended(ILogger logger, string part, string network, string what);
+        public static partial void Repaired(ILogger logger, string part, string network, string what);
 
         [LoggerMessage(3, LogLevel.Error, "{Part}: {Object}: failed to {What}: {Message}")]
         public static partial void Failed(ILogger logger, string part, string @object, string what, string message);

@@ -7,15 +7,15 @@ namespace OverlayNet.Daemon.Apply;
 public interface IDataPlane
 {
     /// <param name="suppressed">Ids of endpoints to plan without, although the snapshot has them.</param>
-    /// <param name="comparison">Where to look for what somebody else has changed. Elsewhere only what differs from the call before is
+    /// <param name="resync">Where to look for what somebody else has changed. Elsewhere only what differs from the call before is
     /// brought about, which is much quicker.</param>
-    ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Comparison comparison);
+    ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Resync resync);
 }
 
 /// <summary>What an application compares with the kernel.</summary>
-public sealed record Comparison
+public sealed record Resync
 {
-    public static Comparison None { get; } = new();
+    public static Resync None { get; } = new();
 
     /// <summary>Everything.</summary>
     public bool Whole { get; init; }
@@ -32,7 +32,7 @@ public sealed record ApplyOutcome
 {
     public long Revision { get; init; }
 
-    /// <summary>Set when a round of comparisons has ended: everything was compared with the kernel at this revision or later.</summary>
+    /// <summary>Set when a round of resyncs has ended: everything was compared with the kernel at this revision or later.</summary>
     public long? ComparedRevision { get; init; }
 
     /// <summary>Errors by the id of the object they are about; the key "" is for what belongs to none.</summary>

@@ -12,7 +12,7 @@ namespace OverlayNet.Daemon.Apply;
 /// the kernel in turns, and soon after something of ours was changed there. Runs on a thread of its own; many
 /// reasons that come together are one application.
 /// </summary>
-public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane plane, TimeSpan resync, TimeProvider time,
+public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane plane, TimeSpan resyncInterval, TimeProvider time,
     ILogger<Reconciler> logger) : IDisposable
 {
     private const string Name = "reconciler";
@@ -20,7 +20,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
 
     // Most of what is heard of the kernel is what we or a container's end have just done: let the rest of it come, and a
     // withdrawal go first.
-    private static readonly TimeSpan MendDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan RepairDelay = TimeSpan.FromMilliseconds(100);
 
     // After a firewall reload the host is without our rules until then.
     private static readonly TimeSpan HostDelay = TimeSpan.FromMilliseconds(2);
@@ -31,8 +31,8 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     private ApplyOutcome _last = new();
     private Thread? _thread;
     private volatile bool _stopping;
-    private long _periodicAt, _mendAt = long.MaxValue;
-    private Comparison _toMend = Comparison.None;
+    private long _periodicAt, _repairAt = long.MaxValue;
+    private Resync _toRepair = Resync.None;
     private long _comparedRevision = -1, _busySince = Idle, _appliedLocalVersion;
 
     /// <summary>The newest application's result.</summary>
@@ -63,30 +63,30 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
         _ = Supervisor.LoopAsync("reconciler's changes", WakeAtChangesAsync, cancellation, time);
     }
 
-    /// <summary>Asks for an application soon, without a comparison: what it counts is wanted.</summary>
+    /// <summary>Asks for an application soon, without a resync: what it counts is wanted.</summary>
     public void Wake() => _wake.Set();
 
-    /// <summary>Asks for a comparison with the kernel soon: something of ours may have changed there. Cheap, from any thread.</summary>
+    /// <summary>Asks for a resync soon: something of ours may have changed there. Cheap, from any thread.</summary>
     /// <param name="changed">Where; null: anywhere.</param>
-    public void Mend(OverlayChanged? changed = null) => Schedule(MendDelay, due => changed switch
+    public void Repair(OverlayChanged? changed = null) => Schedule(RepairDelay, due => changed switch
     {
         { Network: { } name, LinksOnly: true } => due with { Notified = due.Notified with { Links = due.Notified.Links.Add(name) } },
         { Network: { } name } => due with { Notified = due.Notified with { Networks = due.Notified.Networks.Add(name) } },
         _ => due with { Whole = true },
     });
 
-    /// <summary>Asks for a comparison of the host's firewall and sysctls. Cheap, from any thread.</summary>
+    /// <summary>Asks for a resync of the host's firewall and sysctls. Cheap, from any thread.</summary>
     public void CompareHost() => Schedule(HostDelay, due => due with { Notified = due.Notified with { Host = true } });
 
-    private void Schedule(TimeSpan delay, Func<Comparison, Comparison> add)
+    private void Schedule(TimeSpan delay, Func<Resync, Resync> add)
     {
         var soon = time.GetTimestamp() + Ticks(delay);
         lock (_gate)
         {
-            _toMend = add(_toMend);
-            if (_mendAt <= soon)
+            _toRepair = add(_toRepair);
+            if (_repairAt <= soon)
                 return;
-            _mendAt = soon;
+            _repairAt = soon;
         }
         _wake.Set();
     }
@@ -97,7 +97,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
         if (Volatile.Read(ref _stopped).SetEquals(endpointIds))
             return;
         Volatile.Write(ref _stopped, endpointIds);
-        Mend();
+        Repair();
     }
 
     /// <summary>The first application that reflects at least that revision and the local changes so far; may be the last one.</summary>
@@ -138,11 +138,11 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
         while (!_stopping)
         {
             Volatile.Write(ref _busySince, Idle);
-            var asked = _wake.Wait(follower.Synced ? UntilComparison() : resync);
+            var asked = _wake.Wait(follower.Synced ? UntilResync() : resyncInterval);
             if (_stopping || !follower.Synced)
                 continue;
-            var comparison = TakeComparison();
-            if (!asked && comparison == Comparison.None)
+            var resync = TakeResync();
+            if (!asked && resync == Resync.None)
                 continue;
             if (!first)
                 Volatile.Write(ref _busySince, time.GetTimestamp());
@@ -152,11 +152,11 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
             ApplyOutcome outcome;
             try
             {
-                outcome = plane.Apply(snapshot, Suppressed, comparison);
+                outcome = plane.Apply(snapshot, Suppressed, resync);
             }
             catch (Exception e)
             {
-                // A fault in a planner or writer must not end the loop that would mend it at the next snapshot.
+                // A fault in a planner or writer must not end the loop that would repair it at the next snapshot.
                 Log.Failed(logger, e, snapshot.Revision);
                 outcome = new ApplyOutcome { Revision = Last.Revision, Errors = new Dictionary<string, string> { [""] = e.Reason() } };
             }
@@ -165,26 +165,26 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
         }
     }
 
-    private TimeSpan UntilComparison()
+    private TimeSpan UntilResync()
     {
         lock (_gate)
         {
-            var wait = time.GetElapsedTime(time.GetTimestamp(), Math.Min(_periodicAt, _mendAt));
+            var wait = time.GetElapsedTime(time.GetTimestamp(), Math.Min(_periodicAt, _repairAt));
             return wait > TimeSpan.Zero ? wait : TimeSpan.Zero;
         }
     }
 
     /// <summary>What is due to be compared; it is not due again until its next time.</summary>
-    private Comparison TakeComparison()
+    private Resync TakeResync()
     {
         lock (_gate)
         {
             var now = time.GetTimestamp();
-            var due = Comparison.None;
-            if (now >= _mendAt)
-                (due, _toMend, _mendAt) = (_toMend, Comparison.None, long.MaxValue);
+            var due = Resync.None;
+            if (now >= _repairAt)
+                (due, _toRepair, _repairAt) = (_toRepair, Resync.None, long.MaxValue);
             if (now >= _periodicAt)
-                (due, _periodicAt) = (due with { Periodic = true }, now + Ticks(resync));
+                (due, _periodicAt) = (due with { Periodic = true }, now + Ticks(resyncInterval));
             return due;
         }
     }

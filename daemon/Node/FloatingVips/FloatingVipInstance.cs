@@ -242,7 +242,7 @@ internal sealed class FloatingVipInstance : IDisposable
         a.Addresses.SequenceEqual(b.Addresses) && a.Advertisements.SequenceEqual(b.Advertisements)
         && a.ServicePorts.SequenceEqual(b.ServicePorts);
 
-    /// <returns>False when an interface was made anew under its name: then sockets and programs are on the old one.</returns>
+    /// <returns>False when an interface was made again under its name: then sockets and programs are on the old one.</returns>
     public bool Observe(HostView host)
     {
         if (!Plan.Gate.Interfaces.Select((name, i) => host.Link(name)?.Index is not { } index || index == _interfaces[i]).All(same => same)

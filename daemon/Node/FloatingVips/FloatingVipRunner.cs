@@ -331,7 +331,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         }
     }
 
-    // What is no longer wanted goes; what is wanted otherwise is ended, which hands it over, and started anew.
+    // What is no longer wanted goes; what is wanted otherwise is ended, which hands it over, and started again.
     private void End(IReadOnlyList<FloatingVipPlan> plans, NetlinkSocket socket)
     {
         var bySet = plans.ToDictionary(plan => plan.Set);
@@ -443,7 +443,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         }
     }
 
-    /// <returns>False when it is to have an address that it cannot: it is started anew, which says why.</returns>
+    /// <returns>False when it is to have an address that it cannot: it is started again, which says why.</returns>
     private bool MayHave(FloatingVipPlan plan, FloatingVipPlan before, NetlinkSocket socket)
     {
         if (plan.Gate.Addresses.SequenceEqual(before.Gate.Addresses))

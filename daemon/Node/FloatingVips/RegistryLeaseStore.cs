@@ -15,7 +15,7 @@ namespace OverlayNet.Daemon.FloatingVips;
 /// </summary>
 internal sealed partial class RegistryLeaseStore(RegistryClient client, string nodeId, ILogger<RegistryLeaseStore> logger)
 {
-    // Signs of life come each second.
+    // Heartbeats come each second.
     private static readonly TimeSpan Silence = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(100);
     private string? _trouble;

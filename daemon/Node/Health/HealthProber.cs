@@ -18,14 +18,14 @@ namespace OverlayNet.Daemon.Health;
 internal sealed partial class HealthProber : IDisposable
 {
     private const string Name = "health checks", HostNamespace = "/proc/self/ns/net";
-    private const int MostAtOnce = 512;
+    private const int MaxAtOnce = 512;
 
     // Results for an endpoint that has just become known are wanted soon, but not all in one burst.
     private static readonly TimeSpan EagerSpread = TimeSpan.FromMilliseconds(300), EagerSpreadOfMany = TimeSpan.FromSeconds(2);
     private const int Many = 200;
 
     // Checks that are due so soon after one another begin together: entering a namespace costs as much as a check's first packet.
-    private static readonly TimeSpan MostEarly = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan MaxEarly = TimeSpan.FromMilliseconds(20);
     private const int EarlyPart = 250;
     private static readonly TimeSpan EagerInterval = TimeSpan.FromSeconds(1);
     private readonly Lock _gate = new();
@@ -240,7 +240,7 @@ internal sealed partial class HealthProber : IDisposable
                 _sleepsUntil = at;
                 if (!outdated && at > (due.Count == 0 ? now : now + Early(next.Target)))
                     return TimeSpan.FromMilliseconds(Math.Max(1, Math.Ceiling(_time.GetElapsedTime(now, at).TotalMilliseconds)));
-                if (!outdated && Volatile.Read(ref _running) + due.Count >= MostAtOnce)
+                if (!outdated && Volatile.Read(ref _running) + due.Count >= MaxAtOnce)
                     return TimeSpan.FromMilliseconds(5);
                 _queue.Dequeue();
                 if (outdated)
@@ -256,7 +256,7 @@ internal sealed partial class HealthProber : IDisposable
 
     /// <summary>By how many ticks a check may begin early, beside another: far less than its jitter.</summary>
     private long Early(HealthTarget target) =>
-        (long)(Math.Min(MostEarly.TotalSeconds, Interval(target.Plan).TotalSeconds / EarlyPart) * _time.TimestampFrequency);
+        (long)(Math.Min(MaxEarly.TotalSeconds, Interval(target.Plan).TotalSeconds / EarlyPart) * _time.TimestampFrequency);
 
     private void Launch(string netnsName, List<HealthTarget> targets)
     {

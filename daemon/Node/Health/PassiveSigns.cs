@@ -16,7 +16,7 @@ internal static class PassiveSigns
     private const byte Established = 1, SynSent = 2, TrackedClose = 8, Tcp = 6;
 
     /// <summary>One lost segment is everyday; the second in a row waits for a peer that says nothing.</summary>
-    private const int LeastRetransmits = 2;
+    private const int MinRetransmits = 2;
 
     /// <summary>Looks into the namespaces of this node's containers, one after another; those that cannot be read say nothing.</summary>
     public static IReadOnlyList<PassiveSign> Read(Snapshot snapshot, string nodeId)
@@ -66,7 +66,7 @@ internal static class PassiveSigns
         {
             var (local, remote) = (socket.Local.Address.Unmapped(), socket.Remote.Address.Unmapped());
             Add(servers.GetValueOrDefault((local, socket.Local.Port, remote, socket.Remote.Port), remote),
-                socket.Retransmits >= (socket.State == SynSent ? 1 : LeastRetransmits));
+                socket.Retransmits >= (socket.State == SynSent ? 1 : MinRetransmits));
         }
 
         void Add(IPAddress server, bool troubled)

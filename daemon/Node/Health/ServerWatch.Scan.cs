@@ -80,7 +80,7 @@ internal sealed partial class ServerWatch
             if (!watch.Processes.Contains(processId))
             {
                 // Those that hold what listens are watched however many there are.
-                if (holds.Count == 0 && watch.Processes.Count >= MostOfEndpoint)
+                if (holds.Count == 0 && watch.Processes.Count >= MaxOfEndpoint)
                     return;
                 if (!_processes.TryGetValue(processId, out var endpoints))
                 {

@@ -14,7 +14,7 @@ namespace OverlayNet.Daemon.Health;
 /// </remarks>
 internal sealed partial class ServerWatch : IDisposable
 {
-    private const int MostOfEndpoint = 64;
+    private const int MaxOfEndpoint = 64;
     private static readonly TimeSpan FirstRetry = TimeSpan.FromSeconds(1), LookAgain = TimeSpan.FromSeconds(15);
 
     // A listener has a holder that is watched, whose end would be told: nothing can be missed in the meantime. Nor is much to be hoped for

@@ -17,7 +17,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     private const int WeightUnit = 8;
     private Dictionary<string, PlannedNetwork> _networks = [];
     private UncommittedNetworks _uncommitted = UncommittedNetworks.None;
-    private PeerWays? _ways;
+    private PeerRoutes? _routes;
     private PlanBasis _basis = new(Snapshot.Empty, new HashSet<string>());
     private (IReadOnlyDictionary<string, Node>? Source, List<DnsNode> Planned) _nodes = (null, []);
 
@@ -27,11 +27,11 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     /// <param name="now">Weights of endpoints that start slowly depend on it.</param>
     /// <param name="suppressed">This node's endpoints that are known to be gone although the registry still has them; null: none.</param>
     public DnsConfig Plan(Snapshot snapshot, bool synced, DateTimeOffset now, IReadOnlySet<string>? suppressed = null,
-        UncommittedNetworks? uncommitted = null, PeerWays? ways = null)
+        UncommittedNetworks? uncommitted = null, PeerRoutes? routes = null)
     {
         uncommitted ??= UncommittedNetworks.None;
-        if (uncommitted != _uncommitted || !ReferenceEquals(ways, _ways))
-            (_uncommitted, _ways, _networks) = (uncommitted, ways, []);
+        if (uncommitted != _uncommitted || !ReferenceEquals(routes, _routes))
+            (_uncommitted, _routes, _networks) = (uncommitted, routes, []);
         var basis = new PlanBasis(snapshot, suppressed ?? new HashSet<string>());
         _networks = LocalNetworks.Of(snapshot, nodeId).ToDictionary(network => network.Id, network => PlanNetwork(basis, network, now));
         _basis = basis;
@@ -126,7 +126,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         if (before is not null && basis.IsSame(_basis, service))
             return before;
         // Backends in peer clusters are reachable only through the service VIP.
-        var all = basis.Snapshot.BackendsOf(service, _ways, basis.Suppressed);
+        var all = basis.Snapshot.BackendsOf(service, _routes, basis.Suppressed);
         var (backends, isRemote) = (_uncommitted.Restrict(all.Own), all.ActiveRemote is not null);
         var members = PlanEndpoints(backends.All, backends, before?.Members, now);
         AddressFamily? family =

@@ -57,7 +57,7 @@ internal sealed class IPv4View(string nodeId)
         // After the first boot without IPv6, the registry knows neither of these until a manager has heard from the node.
         if (snapshot.Nodes.TryGetValue(nodeId, out var self) && !self.LacksIPv6())
             view.Put(Kinds.Node, self with { Features = [.. self.Features, IPv4Only.Feature, Vteps.Feature] });
-        foreach (var peer in PeerWays.PeersOf(snapshot, nodeId))
+        foreach (var peer in PeerRoutes.PeersOf(snapshot, nodeId))
             view.Put(Kinds.Peer, peer with { NodeNumbers = peer.NodeNumbers.Where(number => number.Key != nodeId).ToDictionary() });
     }
 }

@@ -22,7 +22,7 @@ public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int Und
     /// <summary>The upstream servers of the host and of the daemon. The same list object for as long as they do not change.</summary>
     public IReadOnlyList<IPAddress> NameServers { get; init; } = [];
 
-    public PeerWays Ways { get; init; } = PeerWays.Untried;
+    public PeerRoutes PeerRoutes { get; init; } = PeerRoutes.Untried;
 
     public ReusedAddresses Reused { get; init; } = ReusedAddresses.None;
 

@@ -21,14 +21,14 @@ internal static class PeerPlanner
 
     public static IReadOnlyList<PeerLink> Links(Snapshot snapshot, NodeFacts node, Network network) => node.Tunnel is null ? [] :
     [
-        .. PeerWays.PeersOf(snapshot, node.NodeId).Where(peer => peer.Numbers.ContainsKey(network.Id))
+        .. PeerRoutes.PeersOf(snapshot, node.NodeId).Where(peer => peer.Numbers.ContainsKey(network.Id))
             .Select(peer => Link(snapshot, node, network, peer)),
     ];
 
     /// <summary>The further VIPs of an exported service on this node. They never lead on to another data centre.</summary>
     /// <param name="planned">The service with this cluster's own servers.</param>
     public static IEnumerable<VipService> Exports(Snapshot snapshot, string nodeId, Service service, VipService planned) =>
-        from peer in PeerWays.PeersOf(snapshot, nodeId)
+        from peer in PeerRoutes.PeersOf(snapshot, nodeId)
         where service.Peering!.ExportedTo.Contains(peer.Name) && peer.Numbers.ContainsKey(service.Id)
         select planned with
         {
@@ -56,11 +56,11 @@ internal static class PeerPlanner
             select (backend.Endpoint.Id, Export: exports[backend.Remote!.Export]))
             .ToLookup(entry => (entry.Id, entry.Export.Vni), entry => entry.Export.Number);
         var own = PeerAddress.Of(peer, true, peer.NodeNumbers[self.NodeId], peer.Numbers[network.Id]);
-        var mtu = self.Ways.MtuTo(peer, self.UnderlayAddress, self.UnderlayMtu);
+        var mtu = self.PeerRoutes.MtuTo(peer, self.UnderlayAddress, self.UnderlayMtu);
         return new PeerLink(peer.Slot, PortOf(peer), MacOf(own), mtu, Addresses(network, own), Range(true), Range(false),
         [
             .. from node in peer.Site.Nodes
-               let vtep = TunnelAddresses.Of(peer.Id, node.Id, node.Tunnel.Active.Generation, self.Ways.To(peer, node) ?? 0)
+               let vtep = TunnelAddresses.Of(peer.Id, node.Id, node.Tunnel.Active.Generation, self.PeerRoutes.To(peer, node) ?? 0)
                from theirs in node.Networks
                from number in imported[(PeerBackends.IdOf(peer, node), theirs.Vni)].Append(theirs.Number).Distinct().Order()
                from address in Addresses(network, PeerAddress.Of(peer, false, node.Number, number))

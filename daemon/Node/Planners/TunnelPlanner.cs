@@ -29,7 +29,7 @@ public static class TunnelPlanner
         var networks = snapshot.Networks.Values.Any(network => network.Encrypted)
             ? LocalNetworks.WithIngress(snapshot, node.NodeId).Where(network => network.Encrypted).ToList()
             : [];
-        var clusters = PeerWays.PeersOf(snapshot, node.NodeId).ConvertAll(peer => (Peer: peer, Routes: GatewayRoute.To(snapshot, peer)));
+        var clusters = PeerRoutes.PeersOf(snapshot, node.NodeId).ConvertAll(peer => (Peer: peer, Routes: GatewayRoute.To(snapshot, peer)));
         if (node.Tunnel is not { } own || networks.Count + clusters.Count == 0)
             return null;
         var vteps = new Vteps(snapshot.ClusterId, snapshot.Nodes.Values);
@@ -42,7 +42,7 @@ public static class TunnelPlanner
             .OrderBy(other => other.Id, StringComparer.Ordinal)
             .Select(other => new Far(snapshot.ClusterId, other.Id, other.Address, other.Tunnel!)).ToList();
         var reaches = others.Where(other => withAll || networks.Any(network => snapshot.NodeEndpoint(other.Id, network.Id) is not null))
-            .SelectMany(other => other.Itself(way: 0).Concat(other.Tunnel.Keys().Where(_ => usesIPv4)
+            .SelectMany(other => other.Itself(route: 0).Concat(other.Tunnel.Keys().Where(_ => usesIPv4)
                 .Select(key => new Reach(other, key, new IPNetwork(vteps.InTunnel(other.Id, key.Generation), 32)))))
             .Concat(clusters.SelectMany(cluster => Across(cluster.Peer, cluster.Routes, node.NodeId, others)));
         var keys = new[] { own.Active, own.Standby }.OfType<OwnKey>().ToList();
@@ -108,7 +108,7 @@ public static class TunnelPlanner
     private static IEnumerable<Reach> Across(Peer peer, List<GatewayRoute> routes, string self, List<Far> others)
     {
         var theirs = peer.Site.Nodes.Select(node => new Far(peer.Id, node.Id, node.Address, node.Tunnel)).ToList();
-        var reaches = theirs.SelectMany(node => node.Itself(way: 0)).ToList();
+        var reaches = theirs.SelectMany(node => node.Itself(route: 0)).ToList();
         foreach (var route in routes)
         {
             var (next, key) = others.Find(other => other.Id == route.Ours?.Id) is { } ours
@@ -140,7 +140,7 @@ public static class TunnelPlanner
     /// <summary>Another node, of this cluster or of a peer.</summary>
     private sealed record Far(string Cluster, string Id, IPAddress Address, NodeTunnel Tunnel)
     {
-        public IEnumerable<Reach> Itself(ushort way) =>
-            Tunnel.Keys().Select(key => new Reach(this, key, new IPNetwork(TunnelAddresses.Of(Cluster, Id, key.Generation, way), 128)));
+        public IEnumerable<Reach> Itself(ushort route) =>
+            Tunnel.Keys().Select(key => new Reach(this, key, new IPNetwork(TunnelAddresses.Of(Cluster, Id, key.Generation, route), 128)));
     }
 }

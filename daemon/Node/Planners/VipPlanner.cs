@@ -13,9 +13,9 @@ public static class VipPlanner
     /// <param name="now">Weights of endpoints that start slowly depend on it.</param>
     /// <param name="last">The plan before and what it was made from. Networks and services that stay the same are the same objects, by
     /// which the balancers know what they need not look at.</param>
-    /// <param name="uncommitted">Like <paramref name="ways"/>, the same as for <paramref name="last"/>.</param>
+    /// <param name="uncommitted">Like <paramref name="routes"/>, the same as for <paramref name="last"/>.</param>
     public static VipConfig Plan(Snapshot snapshot, string nodeId, IReadOnlySet<string> suppressed, DateTimeOffset now,
-        (PlanBasis Basis, VipConfig Plan)? last = null, PeerWays? ways = null, UncommittedNetworks? uncommitted = null)
+        (PlanBasis Basis, VipConfig Plan)? last = null, PeerRoutes? routes = null, UncommittedNetworks? uncommitted = null)
     {
         var basis = new PlanBasis(snapshot, suppressed);
         var containers = basis.ContainersOn(nodeId);
@@ -30,7 +30,7 @@ public static class VipPlanner
         };
 
         ServiceBackends BackendsOf(Service service) =>
-            (uncommitted ?? UncommittedNetworks.None).Restrict(snapshot.BackendsOf(service, ways, suppressed)).SeenFrom(nodeId);
+            (uncommitted ?? UncommittedNetworks.None).Restrict(snapshot.BackendsOf(service, routes, suppressed)).SeenFrom(nodeId);
 
         VipNetwork Of(Network network)
         {

@@ -12,7 +12,7 @@ namespace OverlayNet.Daemon.Sync;
 public sealed class ManagerSelector(Func<IReadOnlyList<Uri>> managers, string clientId, Func<Uri?> preferred, TimeProvider time)
 {
     private static readonly TimeSpan FirstRest = TimeSpan.FromSeconds(1), LastRest = TimeSpan.FromSeconds(30);
-    private readonly Dictionary<Uri, (long Until, TimeSpan Length)> _resting = [];
+    private readonly Dictionary<Uri, (long Until, TimeSpan Length)> _quarantined = [];
     private readonly HashSet<Uri> _outdated = [];
     private readonly Lock _gate = new();
 
@@ -27,7 +27,7 @@ public sealed class ManagerSelector(Func<IReadOnlyList<Uri>> managers, string cl
         lock (_gate)
         {
             return [.. managers()
-                .OrderBy(m => _resting.TryGetValue(m, out var rest) && rest.Until > now ? rest.Until : 0)
+                .OrderBy(m => _quarantined.TryGetValue(m, out var rest) && rest.Until > now ? rest.Until : 0)
                 .ThenByDescending(m => m.Equals(own))
                 .ThenByDescending(m => Weight(clientId, m))];
         }
@@ -54,10 +54,10 @@ public sealed class ManagerSelector(Func<IReadOnlyList<Uri>> managers, string cl
         {
             if (isOutdated)
                 _outdated.Add(manager);
-            var rest = _resting.TryGetValue(manager, out var known) ? known.Length * 2 : FirstRest;
+            var rest = _quarantined.TryGetValue(manager, out var known) ? known.Length * 2 : FirstRest;
             rest = rest > LastRest ? LastRest : rest;
             // Jitter: agents must not all come back in the same moment.
-            _resting[manager] =
+            _quarantined[manager] =
                 (time.GetTimestamp() + (long)(rest.TotalSeconds * (0.75 + (Random.Shared.NextDouble() / 2)) * time.TimestampFrequency),
                     rest);
         }
@@ -66,7 +66,7 @@ public sealed class ManagerSelector(Func<IReadOnlyList<Uri>> managers, string cl
     public void Succeeded(Uri manager)
     {
         lock (_gate)
-            _resting.Remove(manager);
+            _quarantined.Remove(manager);
     }
 
     private static ulong Weight(string client, Uri manager)

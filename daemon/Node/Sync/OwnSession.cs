@@ -30,7 +30,7 @@ internal sealed partial class SessionJson : JsonSerializerContext;
 /// </summary>
 public sealed partial class OwnSession
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(8);
     private readonly string _file;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
@@ -107,7 +107,7 @@ public sealed partial class OwnSession
             var decided = Decided;
             if (IsConfirmed)
                 return;
-            var left = Patience - _time.GetElapsedTime(asked);
+            var left = Timeout - _time.GetElapsedTime(asked);
             if (_refusal is { } refusal && (IsCopy || !IsOfIdentity(refusal) || left <= TimeSpan.Zero))
                 throw new RegistryException(refusal.Status, refusal.Error, refusal);
             if (left <= TimeSpan.Zero)

@@ -23,7 +23,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(8),
         HeartbeatTimeout = TimeSpan.FromSeconds(1.5), StoreJoinTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan StartPause = TimeSpan.FromMilliseconds(200), StreamedHeartbeatTimeout = TimeSpan.FromSeconds(1.25);
-    private const int MostStarts = 10;
+    private const int MaxStarts = 10;
     private long _lastAnswer;
     private volatile HeartbeatChannel? _heartbeats;
 
@@ -377,7 +377,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
             {
                 return await AskOnceAsync(make, completion, attempt, isWatch, cancellation);
             }
-            catch (RegistryException e) when (starts < MostStarts
+            catch (RegistryException e) when (starts < MaxStarts
                 && e.InnerException is HttpRequestException
                 {
                     HttpRequestError: HttpRequestError.SecureConnectionError

@@ -20,7 +20,7 @@ public sealed partial class SnapshotFollower(
     private const string Name = "registry follower";
     private const long FirstIncarnation = 1;
 
-    // Signs of life come each second; a stream silent for longer is dead although its connection may not know it.
+    // Heartbeats come each second; a stream silent for longer is dead although its connection may not know it.
     private static readonly TimeSpan Silence = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan FirstRetry = TimeSpan.FromMilliseconds(50), LastRetry = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan SaveDelay = TimeSpan.FromMilliseconds(200);

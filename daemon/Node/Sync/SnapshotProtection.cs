@@ -25,7 +25,7 @@ public static class SnapshotProtection
             var members = group.ToList();
             if (members[0].ServiceId is { } service && !next.Services.ContainsKey(service))
                 continue;
-            // One that its owner has registered anew was lost too: else the loss would look smaller to a node that hears of it later.
+            // One that its owner has registered again was lost too: else the loss would look smaller to a node that hears of it later.
             var missing = members.Where(e => next.Endpoints.GetValueOrDefault(e.Id)?.CreatedAtUnixMs != e.CreatedAtUnixMs)
                 .Select(e => e.Id).ToHashSet();
             var percent = members[0].ServiceId is { } id ? next.Services[id].Health?.ShrinkPercent ?? 50 : 50;

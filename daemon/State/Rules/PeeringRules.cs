@@ -6,7 +6,7 @@ namespace OverlayNet.Daemon.Registry;
 internal static class PeeringRules
 {
     /// <summary>What the addresses between two clusters have room for. Exported services and networks share the numbers.</summary>
-    public const int Slots = 31, MostNodes = 1023, MostNumbers = 2047, MaxExports = 1000;
+    public const int Slots = 31, MaxNodes = 1023, MaxNumbers = 2047, MaxExports = 1000;
     public const int MaxAddresses = 32;
     private const string Nearest = "nearest";
     private static readonly List<string> AccessLevels = ["none", "read", "manage"];
@@ -26,7 +26,7 @@ internal static class PeeringRules
             throw Refuse.Conflict("name-taken", "name", name, "a peer with this name already exists",
                 "choose another name; to replace the existing peer's secret, see 'overlaynet peer update --help'");
         Limits.Check("peers", snapshot.Peers.Count + 1, Slots, "peers");
-        Limits.Check("nodes", snapshot.Nodes.Count, MostNodes, "nodes in a cluster with peers");
+        Limits.Check("nodes", snapshot.Nodes.Count, MaxNodes, "nodes in a cluster with peers");
         EncryptionRules.RequireTunnels(snapshot.DataNodes, "peer", name, withIp6: true);
         if (snapshot.DataNodes.FirstOrDefault(node => node.LacksIPv6()) is { } lacking)
             throw Refuse.Invalid("ipv6-disabled", "peer", name,

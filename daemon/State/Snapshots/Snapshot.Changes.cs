@@ -35,7 +35,7 @@ public sealed partial class Snapshot
     /// <summary>Which endpoints each of the last revisions changed. It refers to no snapshot, and so keeps none in memory.</summary>
     private sealed class History
     {
-        private const int MostEntries = 1024;
+        private const int MaxEntries = 1024;
 
         public History? Before { get; private init; }
 
@@ -44,7 +44,7 @@ public sealed partial class Snapshot
         public int Entries { get; init; }
 
         public History Then(List<string> endpointIds) => endpointIds.Count == 0 ? this
-            : Entries + endpointIds.Count > MostEntries ? new History()
+            : Entries + endpointIds.Count > MaxEntries ? new History()
             : new History { Before = this, EndpointIds = endpointIds, Entries = Entries + endpointIds.Count };
     }
 }

@@ -161,7 +161,7 @@ public sealed partial class Snapshot
 
     /// <summary>
     /// The registry after a message of the watch stream: a snapshot replaces everything, changes of a revision not newer than
-    /// <see cref="Revision"/> are ignored, a sign of life only moves the revision.
+    /// <see cref="Revision"/> are ignored, a heartbeat only moves the revision.
     /// </summary>
     /// <exception cref="InvalidOperationException">Changes of another incarnation: the watcher has to start from a snapshot.</exception>
     public Snapshot Apply(WatchMessage message)

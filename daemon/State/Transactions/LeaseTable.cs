@@ -72,7 +72,7 @@ internal sealed class VipAddressTable
 
     public (string? Owner, long RestsUntilUnixMs) this[IPAddress address] => _entries.GetValueOrDefault(Keys.VipAddress(address));
 
-    public static string RestsUntil(long unixMs) => Freed + unixMs.ToString(CultureInfo.InvariantCulture);
+    public static string QuarantinedUntil(long unixMs) => Freed + unixMs.ToString(CultureInfo.InvariantCulture);
 
     public void Clear() => _entries.Clear();
 

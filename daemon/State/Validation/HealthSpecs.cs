@@ -193,7 +193,7 @@ public static class HealthSpecs
             case "shrink":
                 return check with { ShrinkPercent = Number(word, value.TrimEnd('%'), 0, 100) };
             case "eject":
-                return check with { EjectPercent = Number(word, value.TrimEnd('%'), 0, Outliers.MostPercent) };
+                return check with { EjectPercent = Number(word, value.TrimEnd('%'), 0, Outliers.MaxPercent) };
             case "peers":
                 return check with { Peers = Number(word, value, 0, 5) };
             case "port":
@@ -271,10 +271,10 @@ public static class HealthSpecs
         return value;
     }
 
-    private static int Number(string word, string text, int least, int most) =>
-        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= least && number <= most
+    private static int Number(string word, string text, int min, int max) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min && number <= max
             ? number
-            : throw Wrong(word, $"'{text}' is not a number from {least} to {most}", $"give a whole number from {least} to {most}");
+            : throw Wrong(word, $"'{text}' is not a number from {min} to {max}", $"give a whole number from {min} to {max}");
 
     private static int Duration(string word, string text, DurationRange range) => range.Parse(text) is { } duration
         ? (int)Durations.Milliseconds(duration)

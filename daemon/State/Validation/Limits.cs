@@ -20,11 +20,11 @@ internal static class Limits
 
     /// <param name="unit">What is counted, in the plural: with the field it names the limit.</param>
     /// <exception cref="RegistryException">400: there are more.</exception>
-    public static void Check(string field, long count, int most, string unit)
+    public static void Check(string field, long count, int max, string unit)
     {
-        if (count > most)
-            throw Refuse.Invalid("over-limit", field, null, $"the request is over the limit of {Names.Text(most)} {unit}",
-                $"use at most {Names.Text(most)}; see docs/sizing.md for all limits");
+        if (count > max)
+            throw Refuse.Invalid("over-limit", field, null, $"the request is over the limit of {Names.Text(max)} {unit}",
+                $"use at most {Names.Text(max)}; see docs/sizing.md for all limits");
     }
 
     /// <summary>As much of a text as is worth repeating in a refusal.</summary>

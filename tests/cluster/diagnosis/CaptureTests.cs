@@ -159,7 +159,7 @@ public sealed class CaptureTests(WebCluster web, ITestOutputHelper output) : IDi
 
     private void ReadLarge(int megabytes, int bulk)
     {
-        const int mostKilobytes = 400_000;
+        const int maxKilobytes = 400_000;
         var file = Path.Combine(_directory, "large.pcap");
         var packets = Commands.Run(TimeSpan.FromMinutes(5), Tree.Library("large_capture.py"), file, Cluster.Number(megabytes),
             Cluster.Number(bulk)).Succeeded().Text;
@@ -172,7 +172,7 @@ public sealed class CaptureTests(WebCluster web, ITestOutputHelper output) : IDi
         Assert.Contains($"{packets} packets", result.Error, StringComparison.Ordinal);
         var kilobytes = int.Parse(result.Lines[^1], CultureInfo.InvariantCulture);
         output.WriteLine($"{Cluster.Number(megabytes)} MB, {packets} packets: at most {Cluster.Number(kilobytes / 1000)} MB resident");
-        Assert.InRange(kilobytes, 1, mostKilobytes);
+        Assert.InRange(kilobytes, 1, maxKilobytes);
     }
 
     /// <summary>A worker may not: its certificate is no manager's. What a node has nothing of is left out, and said.</summary>

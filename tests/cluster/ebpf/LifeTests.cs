@@ -311,8 +311,8 @@ public sealed class LifeTests : IDisposable
         BpfFileSystem.Unpin($"{_world.PinDirectory}/sockets");
         using (var frontends = BpfFileSystem.OpenMap($"{_world.PinDirectory}/frontends"))
             frontends!.RemoveAll<FrontendKey>(frontends.Keys<FrontendKey>().ToArray());
-        Assert.Equal(3, _world.Balancer.Observe(_world.Config(network)).Changes.Count(change => change.Mended));
-        Assert.True(SpinWait.SpinUntil(() => _world.Balancer.Apply(_world.Config(network)).Changes.Count(change => change.Mended) == 3,
+        Assert.Equal(3, _world.Balancer.Observe(_world.Config(network)).Changes.Count(change => change.Repaired));
+        Assert.True(SpinWait.SpinUntil(() => _world.Balancer.Apply(_world.Config(network)).Changes.Count(change => change.Repaired) == 3,
             10_000));
         Assert.StartsWith("0.2 ", SocketWorld.Ask(_world.Connect(0, 1, SocketType.Stream, SocketWorld.Vip4)));
         Assert.Contains("sockets", BpfFileSystem.List(_world.PinDirectory));

@@ -68,7 +68,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
             Assert.Equal("healthy", health.Apis[0].State(service.Name, backend.Name));
             return Stopwatch.GetElapsedTime(lostAt) > TimeSpan.FromSeconds(1);
         });
-        CheckedService.Mend(backend);
+        CheckedService.Repair(backend);
 
         CheckedService.BlackHole(slow.Backends[1]);
         var since = CheckedService.BlackHole(backend);
@@ -78,7 +78,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
         Assert.DoesNotContain(backend.Address!, health.Clients[0].Exec("dig", "+short", $"tasks.{service.Name}").Output,
             StringComparison.Ordinal);
 
-        CheckedService.Mend(backend);
+        CheckedService.Repair(backend);
         service.AwaitState(backend.Name, "recovering");
     }
 

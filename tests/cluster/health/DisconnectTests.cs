@@ -24,7 +24,7 @@ public sealed class DisconnectTests
         var there = cluster.Attach("there", other, "app");
         Assert.Equal(4, backends.Keys.Count(name => Asks(here, name) == 0));
 
-        var mend = ManagersCluster.CutOff(cut);
+        var repair = ManagersCluster.CutOff(cut);
         // The node itself stops the one, and goes on with the others: a refusal, not a time-out.
         Wait.Until("solo is stopped where it was cut off", () => Asks(here, "solo") == 7, TimeSpan.FromSeconds(40), () => cut.Log);
         // The node withdraws a backend from the balancers before it takes the link away.
@@ -47,7 +47,7 @@ public sealed class DisconnectTests
         Assert.Equal(2, other.TryCli("attach", "--network", "app", "--service", "plain", "--netns",
             cluster.AddContainer("twin", other).NetnsPath, "--name", "plain-3").Code);
 
-        mend();
+        repair();
         Wait.Until("what was kept is back, and serves", () => Serves("keep-4") && Serves("plain-3") && Serves("solo-3"),
             TimeSpan.FromSeconds(60), () => manager.Cli("endpoint", "ls").Output);
         Wait.Until("solo answers again, here and there", () => Asks(here, "solo") == 0 && Asks(there, "solo") == 0, seen: () => cut.Log);

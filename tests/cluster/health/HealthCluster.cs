@@ -129,7 +129,7 @@ internal sealed class CheckedService(HealthCluster health, string name) : IDispo
         return Stopwatch.GetTimestamp();
     }
 
-    public static void Mend(Container container) => container.Exec("nft", "delete", "table", "inet", "fault").Succeeded();
+    public static void Repair(Container container) => container.Exec("nft", "delete", "table", "inet", "fault").Succeeded();
 
     public void Dispose()
     {

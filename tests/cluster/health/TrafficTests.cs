@@ -19,7 +19,7 @@ public sealed class TrafficTests(HealthCluster health, ITestOutputHelper output)
         service.AwaitState(back.Name, "healthy");
         CheckedService.BlackHole(back);
         service.AwaitState(back.Name, "unhealthy");
-        CheckedService.Mend(back);
+        CheckedService.Repair(back);
         service.AwaitState(back.Name, "recovering");
         Wait.Until("the weight is in every kernel",
             () => health.Apis.All(api => (int)api.Backend(service.Name, back.Name)["balanced"]! == 2));
@@ -81,7 +81,7 @@ public sealed class TrafficTests(HealthCluster health, ITestOutputHelper output)
         service.AwaitState(weak.Name, "healthy");
         CheckedService.BlackHole(weak);
         service.AwaitState(weak.Name, "unhealthy");
-        CheckedService.Mend(weak);
+        CheckedService.Repair(weak);
         service.AwaitState(weak.Name, "recovering");
         Wait.Until("the weight is in every kernel",
             () => health.Apis.All(api => (int)api.Backend(service.Name, weak.Name)["balanced"]! == 2));
@@ -119,7 +119,7 @@ public sealed class TrafficTests(HealthCluster health, ITestOutputHelper output)
         for (var down = false; Stopwatch.GetElapsedTime(since) < TimeSpan.FromSeconds(14); down = !down)
         {
             if (down)
-                CheckedService.Mend(backend);
+                CheckedService.Repair(backend);
             else
                 CheckedService.BlackHole(backend);
             Thread.Sleep(1100);

@@ -9,7 +9,7 @@ namespace OverlayNet.ClusterTests.MainJob;
 public sealed partial class DamageTests(WebCluster web, ITestOutputHelper output)
 {
     [Fact]
-    public void Fdb_entries_come_back() => Mended(netns =>
+    public void Fdb_entries_come_back() => Repaired(netns =>
     {
         var remote = Commands.In(netns, "bridge", "fdb", "show").Succeeded().Lines.Where(
             line => line.Contains(" dst ", StringComparison.Ordinal)).ToList();
@@ -23,7 +23,7 @@ public sealed partial class DamageTests(WebCluster web, ITestOutputHelper output
     });
 
     [Fact]
-    public void Neighbours_come_back() => Mended(netns =>
+    public void Neighbours_come_back() => Repaired(netns =>
     {
         var permanent = Commands.In(netns, "ip", "neigh", "show", "nud", "permanent")
             .Succeeded().Lines.Where(line => line.Contains("lladdr", StringComparison.Ordinal)).ToList();
@@ -33,13 +33,13 @@ public sealed partial class DamageTests(WebCluster web, ITestOutputHelper output
     });
 
     [Fact]
-    public void The_vxlan_device_comes_back() => Mended(netns => DeleteLinks(netns, "vxlan"));
+    public void The_vxlan_device_comes_back() => Repaired(netns => DeleteLinks(netns, "vxlan"));
 
     [Fact]
-    public void The_bridge_comes_back() => Mended(netns => DeleteLinks(netns, "bridge"));
+    public void The_bridge_comes_back() => Repaired(netns => DeleteLinks(netns, "bridge"));
 
     [Fact]
-    public void The_networks_tables_come_back() => Mended(DeleteTables);
+    public void The_networks_tables_come_back() => Repaired(DeleteTables);
 
     [Fact]
     public void A_clients_tables_come_back()
@@ -48,7 +48,7 @@ public sealed partial class DamageTests(WebCluster web, ITestOutputHelper output
         web.Cluster.Nodes[0].Cli("service", "update", "--balancer", "nft", "web");
         try
         {
-            Mended(_ => DeleteTables(web.Clients[0].Netns), web.Clients[0].Netns);
+            Repaired(_ => DeleteTables(web.Clients[0].Netns), web.Clients[0].Netns);
         }
         finally
         {
@@ -57,7 +57,7 @@ public sealed partial class DamageTests(WebCluster web, ITestOutputHelper output
     }
 
     [Fact]
-    public void The_nodes_own_tables_come_back() => Mended(_ => DeleteTables(web.Cluster.Nodes[0].Netns), web.Cluster.Nodes[0].Netns);
+    public void The_nodes_own_tables_come_back() => Repaired(_ => DeleteTables(web.Cluster.Nodes[0].Netns), web.Cluster.Nodes[0].Netns);
 
     private static void DeleteLinks(string netns, string kind)
     {
@@ -73,7 +73,7 @@ public sealed partial class DamageTests(WebCluster web, ITestOutputHelper output
             Commands.In(netns, "nft", ["delete", .. table.Split(' ')]).Succeeded();
     }
 
-    private void Mended(Action<string> damage, string? place = null)
+    private void Repaired(Action<string> damage, string? place = null)
     {
         var node = web.Cluster.Nodes[0];
         var netns = node.NetworkNamespace(WebCluster.Network);
@@ -82,20 +82,20 @@ public sealed partial class DamageTests(WebCluster web, ITestOutputHelper output
         Wait.Until("every node has applied the registry", () => Commands.Run("curl", "-s", "--unix-socket", node.Socket,
             $"http://localhost/v1/networks/{WebCluster.Network}/propagation").Text.Replace(" ", "").Contains("\"behind\":[]"));
         var before = Shape(watched);
-        var mends = Mends(node);
+        var repairs = Repairs(node);
 
         // The daemon may well be done before another look would show the damage: the events say that there was one.
         var logged = node.Log.Length;
         damage(netns);
 
-        Latency.Report(output, "damage to a network repaired", Wait.Until("an event says so", () => Mends(node) > mends), 5);
+        Latency.Report(output, "damage to a network repaired", Wait.Until("an event says so", () => Repairs(node) > repairs), 5);
         Wait.Until("the kernel is as it was", () => Shape(watched) == before, seen: () => $"before:\n{before}\nnow:\n{Shape(watched)}");
         Assert.Contains("repaired", node.Log[logged..], StringComparison.Ordinal);
         Assert.Equal(30, web.Clients[0].Ask($"http://{web.Vip}/", 30).Count);
         Assert.Equal(30, web.Clients[1].Ask($"http://{web.Vip}/", 30).Count);
     }
 
-    private static int Mends(ClusterNode node) =>
+    private static int Repairs(ClusterNode node) =>
         node.Cli("events", "--json").Lines.Count(line => line.Contains("\"mend\"", StringComparison.Ordinal));
 
     /// <summary>

@@ -45,7 +45,7 @@ public sealed class NftConformanceTests() : BalancerConformance(new NftBalancer(
         var before = client.Namespace.Run("nft", "-s", "list", "ruleset");
         client.Namespace.Run("nft", damage.Split(' '));
         var report = Apply(service);
-        Assert.All(report.Changes, change => Assert.True(change.Mended && change.Where == client.Namespace.Path, change.ToString()));
+        Assert.All(report.Changes, change => Assert.True(change.Repaired && change.Where == client.Namespace.Path, change.ToString()));
         Assert.NotEmpty(report.Changes);
         Assert.Equal(Sorted(before), Sorted(client.Namespace.Run("nft", "-s", "list", "ruleset")));
         Assert.Empty(Apply(service).Changes);

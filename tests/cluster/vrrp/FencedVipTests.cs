@@ -29,7 +29,7 @@ public sealed class FencedVipTests(ITestOutputHelper output)
         private readonly FenceTiming _timing;
         private readonly StoreLossPolicy _policy;
         private readonly Dictionary<int, FencedVip> _vips = [];
-        private readonly Dictionary<int, MemoryLeaseStore.Way> _ways = [];
+        private readonly Dictionary<int, MemoryLeaseStore.Way> _routes = [];
         private readonly Dictionary<int, ManualResetEventSlim> _frozen = [];
 
         public Cluster(FenceTiming timing, StoreLossPolicy policy = StoreLossPolicy.Release)
@@ -44,11 +44,11 @@ public sealed class FencedVipTests(ITestOutputHelper output)
         public VrrpLan Lan { get; } = new(3);
         public MemoryLeaseStore Store { get; } = new();
         public FencedVip this[int node] => _vips[node];
-        public MemoryLeaseStore.Way WayOf(int node) => _ways[node];
+        public MemoryLeaseStore.Way WayOf(int node) => _routes[node];
 
         public void Start(int node, int priority)
         {
-            _ways[node] = Store.For(Name(node));
+            _routes[node] = Store.For(Name(node));
             using var netns = Lan[node].Namespace.Open();
             var gate = netns.Run<IFenceGate>(() =>
             {
@@ -72,7 +72,7 @@ public sealed class FencedVipTests(ITestOutputHelper output)
                     AdvertisementIntervalCs = 10,
                     Addresses = [VirtualAddress.Parse($"{Vip}/24")],
                 })],
-                gate, _ways[node], NullLogger.Instance, this, netns);
+                gate, _routes[node], NullLogger.Instance, this, netns);
         }
 
         public Dictionary<int, IFenceGate> Gates { get; } = [];
@@ -87,13 +87,13 @@ public sealed class FencedVipTests(ITestOutputHelper output)
         public void Freeze(int node)
         {
             _frozen[node] = new ManualResetEventSlim();
-            _ways[node].Cut = true;
+            _routes[node].Cut = true;
             _vips[node].Block(_frozen[node]);
         }
 
         public void Thaw(int node)
         {
-            _ways[node].Cut = false;
+            _routes[node].Cut = false;
             _frozen[node].Set();
         }
 

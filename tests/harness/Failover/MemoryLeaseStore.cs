@@ -6,7 +6,7 @@ namespace OverlayNet.TestHarness.Failover;
 public sealed class MemoryLeaseStore
 {
     private readonly Lock _lock = new();
-    private readonly List<Way> _ways = [];
+    private readonly List<Way> _routes = [];
     private LeaseRecord? _record;
     private long _revision;
     private long _nextRevision;
@@ -25,7 +25,7 @@ public sealed class MemoryLeaseStore
         lock (_lock)
         {
             var way = new Way(this, node);
-            _ways.Add(way);
+            _routes.Add(way);
             return way;
         }
     }
@@ -36,7 +36,7 @@ public sealed class MemoryLeaseStore
     {
         Way[] ways;
         lock (_lock)
-            ways = [.. _ways.Where(w => !w.Cut)];
+            ways = [.. _routes.Where(w => !w.Cut)];
         foreach (var way in ways)
             what(way);
     }

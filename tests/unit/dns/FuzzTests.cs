@@ -128,7 +128,7 @@ public sealed class FuzzSoakTests
 internal static class Fuzzing
 {
     /// <summary>Memory that may stay after a run of any length: pools and tables that fill once.</summary>
-    private const long MostKept = 8 << 20;
+    private const long MaxKept = 8 << 20;
 
     public static unsafe void Queries(int seed, bool tcp, int count)
     {
@@ -138,20 +138,20 @@ internal static class Fuzzing
         var cookies = new ServerCookies(TimeProvider.System);
         var worker = new AnswerWorker(new QueryProcessor(cookies));
         var client = ClientAddress.From(IPAddress.Loopback);
-        var most = tcp ? Limits.Tcp : Limits.MaxUdp;
+        var max = tcp ? Limits.Tcp : Limits.MaxUdp;
         var before = GC.GetTotalMemory(forceFullCollection: true);
         for (var i = 0; i < count; i++)
         {
             var packet = Packet(random);
             worker.Load(packet);
-            worker.Packet[most] = Canary;
+            worker.Packet[max] = Canary;
             var length = worker.Processor.Process(worker.Packet, packet.Length, tcp, client, view);
             if (length > 0)
-                Check(worker.Answer(length).ToArray(), packet, most);
+                Check(worker.Answer(length).ToArray(), packet, max);
             else
                 Assert.InRange(length, QueryProcessor.Forward, QueryProcessor.Drop);
-            if (packet.Length <= most)
-                Assert.Equal(Canary, worker.Packet[most]);
+            if (packet.Length <= max)
+                Assert.Equal(Canary, worker.Packet[max]);
         }
 
         AssertNothingKept(before);
@@ -363,14 +363,14 @@ internal static class Fuzzing
     }
 
     private static void AssertNothingKept(long before) =>
-        Assert.InRange(GC.GetTotalMemory(forceFullCollection: true) - before, long.MinValue, MostKept);
+        Assert.InRange(GC.GetTotalMemory(forceFullCollection: true) - before, long.MinValue, MaxKept);
 
     private static bool IsAliasTarget(Reply reply, string name) =>
         reply.Answers.Any(a => a.Type == RrType.CNAME && string.Equals(a.Data, name, StringComparison.OrdinalIgnoreCase));
 
-    private static void Check(byte[] answer, byte[] packet, int most)
+    private static void Check(byte[] answer, byte[] packet, int max)
     {
-        Assert.InRange(answer.Length, Header.Size, most);
+        Assert.InRange(answer.Length, Header.Size, max);
         Assert.Equal(packet[..2], answer[..2]);
         Assert.NotEqual(0, answer[2] & 0x80);
         Reply.Parse(answer);
@@ -478,7 +478,7 @@ internal static class Fuzzing
             };
         }
 
-        (string, RrType, uint, byte[])[] Section(int most) => [.. Enumerable.Range(0, random.Next(most)).Select(_ => Record())];
+        (string, RrType, uint, byte[])[] Section(int max) => [.. Enumerable.Range(0, random.Next(max)).Select(_ => Record())];
         return FakeUpstream.Message(query, random.Next(6), Section(random.Next(10) == 0 ? 200 : 6), Section(3), Section(3));
     }
 }

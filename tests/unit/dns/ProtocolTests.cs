@@ -55,10 +55,10 @@ public sealed class ProtocolTests : IDisposable
     [InlineData(900, 900)]
     [InlineData(1232, 1232)]
     [InlineData(3000, 3000)]
-    public void TheClientsSizeIsClamped(int size, int most)
+    public void TheClientsSizeIsClamped(int size, int max)
     {
         var reply = _server.Ask("tasks.big", RrType.A, q => { q.Edns = true; q.UdpSize = size; });
-        Assert.InRange(reply.Raw.Length, most - 32, most);
+        Assert.InRange(reply.Raw.Length, max - 32, max);
         Assert.NotNull(reply.Opt);
     }
 

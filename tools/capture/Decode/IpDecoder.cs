@@ -13,15 +13,15 @@ internal static class IpDecoder
 
     public static void Decode4(PacketDecoder decoder, DecodedPacket packet, ReadOnlySpan<byte> data, int depth)
     {
-        const int least = 20;
-        if (data.Length < least)
+        const int min = 20;
+        if (data.Length < min)
         {
             packet.Malformed ??= packet.Cut ? null : $"IPv4: truncated header ({data.Length} bytes)";
             return;
         }
         var header = (data[0] & 0xf) * 4;
         int total = BinaryPrimitives.ReadUInt16BigEndian(data[2..]);
-        if (data[0] >> 4 != 4 || header < least || (total != 0 && total < header))
+        if (data[0] >> 4 != 4 || header < min || (total != 0 && total < header))
         {
             packet.Malformed ??= $"IPv4: invalid header (version {data[0] >> 4}, header length {header}, total length {total})";
             return;

@@ -29,7 +29,7 @@ internal sealed class PacketDecoder(int vxlanPort = PacketDecoder.IanaVxlanPort)
     internal const int IanaVxlanPort = 4789, LinuxVxlanPort = 8472;
     internal const ushort EtherTypeIpv4 = 0x0800, EtherTypeArp = 0x0806,
         EtherTypeVlan = 0x8100, EtherTypeQinQ = 0x88a8, EtherTypeIpv6 = 0x86dd;
-    private const int MostLayers = 4, FamilyOctets = 4, CookedOutgoing = 4;
+    private const int MaxLayers = 4, FamilyOctets = 4, CookedOutgoing = 4;
     private readonly int _vxlanPort = vxlanPort;
 
     /// <param name="data">What was captured of the frame.</param>
@@ -76,7 +76,7 @@ internal sealed class PacketDecoder(int vxlanPort = PacketDecoder.IanaVxlanPort)
     /// <param name="start">Of <paramref name="data"/> in the outermost frame.</param>
     internal DecodedPacket? Nested(ReadOnlySpan<byte> data, int start, int depth, bool cut, bool frame)
     {
-        if (depth >= MostLayers || data.Length == 0)
+        if (depth >= MaxLayers || data.Length == 0)
             return null;
         var inner = new DecodedPacket { Length = data.Length, Cut = cut, Start = start, End = start + data.Length };
         if (frame)

@@ -16,20 +16,20 @@ internal static class TransportDecoder
     /// <param name="wireLength">Of the segment, however much was captured.</param>
     public static void Tcp(DecodedPacket packet, ReadOnlySpan<byte> data, int wireLength, bool complete)
     {
-        const int least = 20, upToFlags = 14;
-        if (data.Length < (complete ? least : upToFlags))
+        const int min = 20, upToFlags = 14;
+        if (data.Length < (complete ? min : upToFlags))
         {
             packet.Malformed ??= complete ? $"TCP: truncated header ({data.Length} bytes)" : null;
             return;
         }
         var header = (data[12] >> 4) * 4;
-        if (header < least || (complete && header > data.Length))
+        if (header < min || (complete && header > data.Length))
         {
             packet.Malformed ??= $"TCP: invalid header length {header} in a segment of {data.Length} bytes";
             return;
         }
         var payload = header <= data.Length ? data[header..] : default;
-        var options = data.Length > least ? data[least..Math.Min(header, data.Length)] : default;
+        var options = data.Length > min ? data[min..Math.Min(header, data.Length)] : default;
         packet.Tcp = new TcpHeader(
             BinaryPrimitives.ReadUInt16BigEndian(data),
             BinaryPrimitives.ReadUInt16BigEndian(data[2..]),

@@ -73,24 +73,24 @@ internal sealed class RetransmissionRule : FindingRule
     {
         // Otherwise the other direction would keep a chain of forgotten ones alive.
         direction.Reverse = null;
-        SegmentCounter? most = null;
+        SegmentCounter? max = null;
         for (var counter = direction.Counters; counter is not null; counter = counter.Next)
-            most = most is null || counter.Retransmissions > most.Retransmissions ? counter : most;
-        if (most?.Unclear >= MinRetransmissions)
+            max = max is null || counter.Retransmissions > max.Retransmissions ? counter : max;
+        if (max?.Unclear >= MinRetransmissions)
             Log.Doubt(direction.Transfer!.Server.ToString(), "some segments came late, and may have been reordered or retransmitted",
                 "capture both directions, or capture at the sender");
-        if (most is not { Retransmissions: > 0 })
+        if (max is not { Retransmissions: > 0 })
             return;
         var (transfer, counted) = (direction.Transfer!, direction.Transfer!.Counted);
-        if (most.Retransmissions <= counted.All)
+        if (max.Retransmissions <= counted.All)
             return;
         if (!_servers.TryGet(transfer.Server, out var total))
-            _servers.Set(transfer.Server, total = new Total(most.Place.Interface));
-        transfer.Counted = (most.Retransmissions, most.DataRetransmissions);
-        total.All += most.Retransmissions - counted.All;
-        total.Data += most.DataRetransmissions - counted.Data;
-        (total.Needless, transfer.Needless) = (total.Needless + Math.Min(transfer.Needless, most.DataRetransmissions), 0);
-        total.Segments += counted.All == 0 ? most.Fresh : 0;
+            _servers.Set(transfer.Server, total = new Total(max.Place.Interface));
+        transfer.Counted = (max.Retransmissions, max.DataRetransmissions);
+        total.All += max.Retransmissions - counted.All;
+        total.Data += max.DataRetransmissions - counted.Data;
+        (total.Needless, transfer.Needless) = (total.Needless + Math.Min(transfer.Needless, max.DataRetransmissions), 0);
+        total.Segments += counted.All == 0 ? max.Fresh : 0;
     }
 
     private void Report(SocketEnd server, Total total)

@@ -16,10 +16,10 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet doctor</c>: what is wrong with this node, and what to do about it.</summary>
 internal static class DoctorCommand
 {
-    // The daemon's turn, before what it was told to mend is looked at.
-    private static readonly TimeSpan Mending = TimeSpan.FromMilliseconds(1400);
+    // The daemon's turn, before what it was told to repair is looked at.
+    private static readonly TimeSpan RepairTime = TimeSpan.FromMilliseconds(1400);
 
-    // What a running daemon mends when it is told to compare; by the beginning of the check's name.
+    // What a running daemon repairs when it is told to compare; by the beginning of the check's name.
     private static readonly string[] Compared = ["desired-state.", "balancer.", "nat.", "namespace.missing", "link.missing", "fdb.",
         "neighbour."];
 
@@ -59,7 +59,7 @@ internal static class DoctorCommand
         {
             var output = parsed.InvocationConfiguration.Output;
             var json = shell.WantsJson(parsed);
-            var mends = parsed.GetValue(fix);
+            var repairs = parsed.GetValue(fix);
             using var progress = new ProgressLine(json || Console.IsErrorRedirected ? null : parsed.InvocationConfiguration.Error);
             var told = 0;
             void Tell(Finding finding)
@@ -71,8 +71,8 @@ internal static class DoctorCommand
             }
             var report = parsed.GetValue(quick)
                 ? await QuickAsync(shell, parsed, parsed.GetValue(state)!, cancellation)
-                : await ExamineAsync(shell, parsed, parsed.GetValue(state)!, mends, parsed.GetValue(only) ?? [],
-                    json || mends ? null : Tell, (done, all) => progress.Show(done, all, "of the checks"), cancellation);
+                : await ExamineAsync(shell, parsed, parsed.GetValue(state)!, repairs, parsed.GetValue(only) ?? [],
+                    json || repairs ? null : Tell, (done, all) => progress.Show(done, all, "of the checks"), cancellation);
             progress.Dispose();
             if (json)
                 Shell.WriteJson(output, JsonSerializer.SerializeToUtf8Bytes(report, OverlayNetJson.Default.DoctorReport));
@@ -108,7 +108,7 @@ internal static class DoctorCommand
         if (fix && examined.Found.Count > 0)
         {
             done = await FixAsync(shell, parsed, first.IsRunning, examined.Found, cancellation);
-            await Task.Delay(Mending, cancellation);
+            await Task.Delay(RepairTime, cancellation);
             using var after = Again();
             examined = after is null ? examined : new Examination(after, Again).Run(only);
         }
@@ -150,11 +150,11 @@ internal static class DoctorCommand
         CancellationToken cancellation)
     {
         var done = new List<string>();
-        foreach (var (finding, mend) in all.Where(found => found.Fix is not null).Select(found => (found.Finding, found.Fix!)))
+        foreach (var (finding, repair) in all.Where(found => found.Fix is not null).Select(found => (found.Finding, found.Fix!)))
         {
             try
             {
-                mend();
+                repair();
                 done.Add($"{finding.Check} {finding.Object}: {finding.Remedy}");
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or KernelException)

@@ -184,7 +184,8 @@ internal static class PeerCommands
             foreach (var peer in ApiClient.Parse(body, FederationJson.Default.ListPeerReport))
                 table.Add(peer.Name,
                     peer.Silence is null ? "heard" : $"unreachable for {Text.Age(peer.Silence.SinceUnixMs, DateTimeOffset.UtcNow)}",
-                    Text.Or(string.Join(", ", peer.Ways.Values.CountBy(way => way).Select(way => $"{way.Key}: {way.Value}"))), peer.Allow,
+                    Text.Or(string.Join(", ", peer.Ways.Values.CountBy(route => route).Select(route => $"{route.Key}: {route.Value}"))),
+                    peer.Allow,
                     Text.Or(string.Join(", ", peer.Offers)), Text.Or(peer.Silence?.Reason));
             table.Write(parsed.InvocationConfiguration.Output);
         });

@@ -10,7 +10,7 @@ namespace OverlayNet.Tools.Commands;
 internal static class TunnelCommands
 {
     private const string Nodes = "/v1/nodes";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(45), Look = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(45), Look = TimeSpan.FromMilliseconds(250);
 
     public static Command Create(Shell shell) => new CliCommand("tunnel", "Manage the WireGuard tunnels between nodes.", "tunnel ls")
     {
@@ -83,7 +83,7 @@ internal static class TunnelCommands
             }
             if (nodes.Find(node => ids.Contains(node.Id)) is not { } slow)
                 return;
-            if (waited >= Patience)
+            if (waited >= Timeout)
                 throw new CommandFailure(ExitCodes.Failed,
                     $"{slow.Name} still keeps its old WireGuard key, because another node has not switched to the new key yet",
                     $"wait for the key rotation to finish in the background; 'overlaynet status' on {slow.Name} shows which nodes have " +

@@ -26,17 +26,17 @@ internal static class Inputs
     public static Option<string[]> Texts(string name, string description, string help, params string[] aliases) =>
         new(name, aliases) { Description = $"{description} {HelpText.Repeatable}", HelpName = help, DefaultValueFactory = _ => [] };
 
-    public static Option<int?> Number(string name, int least, int most, string description, string help) => new(name)
+    public static Option<int?> Number(string name, int min, int max, string description, string help) => new(name)
     {
-        Description = WithRange(description, least, most),
+        Description = WithRange(description, min, max),
         HelpName = help,
-        CustomParser = result => ParseNumber(result, name, least, most),
+        CustomParser = result => ParseNumber(result, name, min, max),
     };
 
-    public static Argument<int?> NumberArgument(string name, int least, int most, string description) => new(name)
+    public static Argument<int?> NumberArgument(string name, int min, int max, string description) => new(name)
     {
-        Description = WithRange(description, least, most),
-        CustomParser = result => ParseNumber(result, name, least, most),
+        Description = WithRange(description, min, max),
+        CustomParser = result => ParseNumber(result, name, min, max),
     };
 
     /// <summary>An address; with a family, only one of that family.</summary>
@@ -153,19 +153,19 @@ internal static class Inputs
         return new IPAddress(bytes);
     }
 
-    private static int? ParseNumber(ArgumentResult result, string name, int least, int most)
+    private static int? ParseNumber(ArgumentResult result, string name, int min, int max)
     {
         var text = result.Tokens[^1].Value;
-        if (IsNumber(text, least, most, out var number))
+        if (IsNumber(text, min, max, out var number))
             return number;
         result.AddError(Complaint(
-            string.Create(CultureInfo.InvariantCulture, $"{name} '{text}' is not a number from {least} to {most}"),
-            string.Create(CultureInfo.InvariantCulture, $"give a whole number from {least} to {most}")));
+            string.Create(CultureInfo.InvariantCulture, $"{name} '{text}' is not a number from {min} to {max}"),
+            string.Create(CultureInfo.InvariantCulture, $"give a whole number from {min} to {max}")));
         return null;
     }
 
-    private static bool IsNumber(string text, int least, int most, out int number) =>
-        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out number) && number >= least && number <= most;
+    private static bool IsNumber(string text, int min, int max, out int number) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out number) && number >= min && number <= max;
 
     private static void Each(OptionResult result, Action<string> check)
     {

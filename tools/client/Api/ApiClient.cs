@@ -31,7 +31,7 @@ internal sealed class ApiClient : IDisposable
     private readonly HttpClient _http;
     private readonly string _socket;
     private readonly bool _isRemote;
-    private TimeSpan _patience;
+    private TimeSpan _timeout;
     private bool _saidStale;
 
     /// <param name="dc">The peer that requests are for; null: this cluster.</param>
@@ -39,7 +39,7 @@ internal sealed class ApiClient : IDisposable
     public ApiClient(string socket, TimeSpan? timeout = null, string? dc = null, SshHost? remote = null)
     {
         (_socket, _isRemote) = (remote?.Url ?? socket, remote is not null);
-        _patience = timeout ?? Timeout;
+        _timeout = timeout ?? Timeout;
         var handler = UnixHttp.Handler(socket);
         if (remote is not null)
             handler.ConnectCallback = (_, cancellation) => SshConnection.OpenAsync(remote, cancellation);
@@ -56,7 +56,7 @@ internal sealed class ApiClient : IDisposable
     /// <summary>For what writes the whole registry: a large one on a slow disk takes minutes.</summary>
     public ApiClient Patiently()
     {
-        _patience = TimeSpan.FromMinutes(15);
+        _timeout = TimeSpan.FromMinutes(15);
         return this;
     }
 
@@ -149,7 +149,7 @@ internal sealed class ApiClient : IDisposable
         }
         HttpResponseMessage response;
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limited.CancelAfter(_patience);
+        limited.CancelAfter(_timeout);
         try
         {
             response = await _http.SendAsync(request, completion, limited.Token);
@@ -170,7 +170,7 @@ internal sealed class ApiClient : IDisposable
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            throw new DaemonUnreachable(_socket, $"no answer within {_patience.TotalSeconds:0} s") { IsSilent = true, IsRemote = _isRemote };
+            throw new DaemonUnreachable(_socket, $"no answer within {_timeout.TotalSeconds:0} s") { IsSilent = true, IsRemote = _isRemote };
         }
         // Also before "not found": the object may exist in the current state.
         if (response.Headers.TryGetValues(Protocol.ReadHeader, out var read) && read.First() == "stale" && !_saidStale

@@ -9,7 +9,7 @@ namespace OverlayNet.Tools.Output;
 internal sealed class Table(params string[] headers)
 {
     private const string Gap = "   ";
-    private const int LeastWidth = 12;
+    private const int MinWidth = 12;
     private readonly List<string[]> _rows = [Array.ConvertAll(headers, Printable.Line)];
 
     /// <summary>Without the headers.</summary>
@@ -49,7 +49,7 @@ internal sealed class Table(params string[] headers)
     /// <summary>Takes from the widest column until all fit, or none is wide any more.</summary>
     private static void Fit(int[] widths, int room)
     {
-        while (widths.Sum() + ((widths.Length - 1) * Gap.Length) > room && widths.Max() is > LeastWidth and var widest)
+        while (widths.Sum() + ((widths.Length - 1) * Gap.Length) > room && widths.Max() is > MinWidth and var widest)
             widths[Array.IndexOf(widths, widest)]--;
     }
 }

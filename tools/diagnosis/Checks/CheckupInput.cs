@@ -25,7 +25,7 @@ internal sealed record CheckupInput
 
     /// <summary>Probes the way to a node (by name) and back through a network (by name), with IP of a version; null where the nodes'
     /// daemons cannot be asked.</summary>
-    public Func<string, string, int, PathReport?> Way { get; init; } = (_, _, _) => null;
+    public Func<string, string, int, PathReport?> PathTo { get; init; } = (_, _, _) => null;
 
     /// <summary>What a node (by name) finds about its own host; null where its daemon cannot be asked.</summary>
     public Func<string, IReadOnlyList<Finding>?> Theirs { get; init; } = _ => null;

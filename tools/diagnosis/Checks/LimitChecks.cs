@@ -16,8 +16,8 @@ internal static class LimitChecks
         {
             using (netns)
             {
-                var (count, most) = netns.Run(() => (Read("net/netfilter/nf_conntrack_count"), Read("net/netfilter/nf_conntrack_max")));
-                foreach (var finding in Conntrack(what, count, most))
+                var (count, max) = netns.Run(() => (Read("net/netfilter/nf_conntrack_count"), Read("net/netfilter/nf_conntrack_max")));
+                foreach (var finding in Conntrack(what, count, max))
                     yield return finding;
             }
         }
@@ -34,10 +34,10 @@ internal static class LimitChecks
         }
     }
 
-    /// <param name="most">Null: connections are not followed, or it cannot be read.</param>
-    public static IEnumerable<Diagnosed> Conntrack(string where, long? count, long? most)
+    /// <param name="max">Null: connections are not followed, or it cannot be read.</param>
+    public static IEnumerable<Diagnosed> Conntrack(string where, long? count, long? max)
     {
-        if (count is not { } used || most is not (> 0 and var limit) || used < limit * Near)
+        if (count is not { } used || max is not (> 0 and var limit) || used < limit * Near)
             yield break;
         var message = string.Create(CultureInfo.InvariantCulture, $"the conntrack table of {where} has {used} of {limit} entries in use");
         var remedy = string.Create(CultureInfo.InvariantCulture,
@@ -47,10 +47,10 @@ internal static class LimitChecks
             : Diagnosed.Warning("limit.conntrack", where, message, null, remedy);
     }
 
-    /// <param name="most">gc_thresh3; null: only the first namespace may read it.</param>
-    public static IEnumerable<Diagnosed> Neighbours(string family, long count, long? most)
+    /// <param name="max">gc_thresh3; null: only the first namespace may read it.</param>
+    public static IEnumerable<Diagnosed> Neighbours(string family, long count, long? max)
     {
-        if (most is not (> 0 and var limit) || count < limit * Near)
+        if (max is not (> 0 and var limit) || count < limit * Near)
             yield break;
         yield return Diagnosed.Error("limit.neighbours", family,
             string.Create(CultureInfo.InvariantCulture,

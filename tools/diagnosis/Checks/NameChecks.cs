@@ -11,7 +11,7 @@ internal static class NameChecks
 {
     // As the daemon labels endpoints of Docker's containers (daemon/Registry/RuntimeLabels.cs).
     private const string DockerContainer = "overlaynet.docker.container";
-    private const int AtOnce = 32, Most = 512, ShortId = 12;
+    private const int AtOnce = 32, Max = 512, ShortId = 12;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
@@ -59,7 +59,7 @@ internal static class NameChecks
         var called = networks.Where(network => !network.Internal).SelectMany(network => Containers(snapshot, network)
             .SelectMany(
                 endpoint => endpoint.Aliases.Where(alias => alias.Contains('.'))
-                    .Select(name => (Name: name, Endpoint: endpoint, Network: network)))).Take(Most).ToList();
+                    .Select(name => (Name: name, Endpoint: endpoint, Network: network)))).Take(Max).ToList();
         var names = called.Select(item => item.Name).Distinct().ToList();
         var found = names.Zip(SideBySide.Run(names, outside, AtOnce)).Where(pair => pair.Second.Count > 0).ToDictionary(pair => pair.First,
             pair => pair.Second);

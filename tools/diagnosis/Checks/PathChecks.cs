@@ -74,7 +74,7 @@ internal sealed class PathChecks(CheckupInput input)
         SideBySide.Run(
             () => verdict = FollowOnce(path),
             () => counts = isReachable.Value && path.View.Own is not null
-                ? input.Way(node, path.View.Network.Name, path.To.AddressFamily == AddressFamily.InterNetworkV6 ? 6 : 4)
+                ? input.PathTo(node, path.View.Network.Name, path.To.AddressFamily == AddressFamily.InterNetworkV6 ? 6 : 4)
                 : null,
             () => underlay = isReachable.Value
                 || ProbeSender.Send(input.Node.Host, new(ProbeProtocol.Icmp, null, path.Peer.Address)) == SendOutcome.Answered);

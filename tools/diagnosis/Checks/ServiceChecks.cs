@@ -17,7 +17,7 @@ internal static class ServiceChecks
     /// <summary>Connections at once, and in all.</summary>
     internal const int AtOnce = 64, MaxProbes = 512;
 
-    // While others serve, one that has just failed may be starting anew, and its node coming back.
+    // While others serve, one that has just failed may be starting again, and its node coming back.
     private static readonly TimeSpan Passing = TimeSpan.FromSeconds(5);
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)

@@ -26,7 +26,7 @@ internal sealed class NodeView : IDisposable
 {
 
     // A busy daemon answers its status at once; one that takes this long is of no use to anybody.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
     /// <summary>A daemon takes no longer to end, nor to start.</summary>
     public static readonly TimeSpan Change = TimeSpan.FromSeconds(5);
@@ -85,7 +85,7 @@ internal sealed class NodeView : IDisposable
         {
             try
             {
-                using var api = new ApiClient(socket, Patience);
+                using var api = new ApiClient(socket, Timeout);
                 var status = await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation);
                 if (status.NodeId is not { } id)
                     return null;

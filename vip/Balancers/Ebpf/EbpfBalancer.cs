@@ -225,21 +225,21 @@ public sealed class EbpfBalancer : IBalancer
             return;
         var lost = _hooks.Lost();
         if (lost.Count > 0)
-            changes.Add(Change("all", $"BPF programs reattached at {string.Join(", ", lost)}", mended: true));
+            changes.Add(Change("all", $"BPF programs reattached at {string.Join(", ", lost)}", repaired: true));
         var pins = BpfFileSystem.List(_directory).Count;
         if (pins < SocketMaps.Count + SocketHooks.Count)
             changes.Add(Change("all", $"{SocketMaps.Count + SocketHooks.Count - pins} missing pinned BPF objects recreated",
-                mended: true));
+                repaired: true));
         if (write && (lost.Count > 0 || pins < SocketMaps.Count + SocketHooks.Count))
             Install(_tables!.Maps);
         if (_tables!.Audit(write) is var entries and > 0)
-            changes.Add(Change("all", $"{entries} service VIP and port entries rewritten in the BPF maps", mended: true));
+            changes.Add(Change("all", $"{entries} service VIP and port entries rewritten in the BPF maps", repaired: true));
         var found = _tables.Maps.Netns.Entries<ulong, NetnsNetworks>().ToDictionary();
         var containers = _netns.Count(entry => !found.TryGetValue(entry.Key, out var value) || !value.Equals(entry.Value)) +
             found.Keys.Count(cookie => !_netns.ContainsKey(cookie));
         if (containers == 0)
             return;
-        changes.Add(Change("all", $"network entries of {containers} containers rewritten in the BPF maps", mended: true));
+        changes.Add(Change("all", $"network entries of {containers} containers rewritten in the BPF maps", repaired: true));
         if (write)
         {
             _tables.Maps.Netns.RemoveAll<ulong>(found.Keys.Where(cookie => !_netns.ContainsKey(cookie)).ToArray());
@@ -386,8 +386,8 @@ public sealed class EbpfBalancer : IBalancer
         _netns.Clear();
     }
 
-    private static VipChange Change(string network, string what, bool mended = false) =>
-        new(BalancerNames.Ebpf, network, "sockets", what, mended);
+    private static VipChange Change(string network, string what, bool repaired = false) =>
+        new(BalancerNames.Ebpf, network, "sockets", what, repaired);
 
     private static VipError Error(string network, string message, string where = "this node", bool gone = false) =>
         new(BalancerNames.Ebpf, network, null, where, message, gone);

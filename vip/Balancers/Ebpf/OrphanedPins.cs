@@ -4,7 +4,7 @@ using OverlayNet.Kernel.Bpf;
 namespace OverlayNet.Vip.Balancers.Ebpf;
 
 /// <summary>
-/// What daemons left that never came back (a node removed while its daemon was dead, a machine joined anew): programs
+/// What daemons left that never came back (a node removed while its daemon was dead, a machine joined again): programs
 /// that every connect on the machine runs through, 64 of which the kernel takes at most. A daemon's pins are orphaned
 /// when none of the containers they serve exists any more; should their owner be alive after all, it still holds the
 /// objects themselves and pins them again.

@@ -21,7 +21,7 @@ internal sealed class SocketReaper(SocketMaps maps, IReadOnlyCollection<string> 
     internal int Destroy() => Visit([VipPort.Tcp, VipPort.Udp], (netlink, found, _) => SockDiag.Destroy(netlink, found));
 
     /// <summary>
-    /// Connects datagram sockets to their VIP anew, and so to another real server, without their owners' knowing. Those
+    /// Connects datagram sockets to their VIP again, and so to another real server, without their owners' knowing. Those
     /// whose owner cannot be seen are destroyed.
     /// </summary>
     /// <param name="agrees">Whether a socket may keep its peer.</param>

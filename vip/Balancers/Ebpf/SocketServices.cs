@@ -180,8 +180,8 @@ internal sealed class SocketServices
             Packets: null);
     }
 
-    private static VipChange Change(string network, string what, bool mended = false) =>
-        new(BalancerNames.Ebpf, network, "sockets", what, mended);
+    private static VipChange Change(string network, string what, bool repaired = false) =>
+        new(BalancerNames.Ebpf, network, "sockets", what, repaired);
 
     private static bool Same(VipService a, VipService b) => ReferenceEquals(a, b)
         || (a.Scheduler == b.Scheduler && a.AffinitySeconds == b.AffinitySeconds && a.DrainSeconds == b.DrainSeconds && a.Name == b.Name
@@ -448,7 +448,7 @@ internal sealed class SocketServices
     private void Depart(Departed real, int drainSeconds)
     {
         ref var record = ref Maps.Backends[(int)real.Backend];
-        // One that was leaving already keeps its deadline: a restarted daemon does not begin anew.
+        // One that was leaving already keeps its deadline: a restarted daemon does not begin again.
         if (record.Deadline == 0)
             record.Deadline = DeadlineIn(drainSeconds);
         record.Flags = BackendFlags.Removed;

@@ -72,11 +72,11 @@ internal sealed class Director
         return services;
     }
 
-    private static void Change(Findings findings, VipNetwork network, string what, Action change, bool mended = false)
+    private static void Change(Findings findings, VipNetwork network, string what, Action change, bool repaired = false)
     {
         if (findings.Write)
             change();
-        findings.Changed(network, network.Netns, what, mended);
+        findings.Changed(network, network.Netns, what, repaired);
     }
 
     private void Settings(VipNetwork network, NetworkNamespace netns, IpvsTable table, Findings findings)
@@ -165,12 +165,12 @@ internal sealed class Director
                     new NetlinkException(change.ToString(), results[i].Errno, results[i].Detail).Message);
             else
                 findings.Changed(network, network.Netns, service is null ? change.ToString() : $"service {service}: {change}",
-                    Mended(change));
+                    Repaired(change));
         }
     }
 
     /// <summary>We had put the same thing there before.</summary>
-    private bool Mended(IpvsChange change) => _applied is not null && change switch
+    private bool Repaired(IpvsChange change) => _applied is not null && change switch
     {
         { Command: IpvsCommand.NewService or IpvsCommand.SetService } =>
             _applied.Services.GetValueOrDefault(change.Key)?.Service == change.Service,

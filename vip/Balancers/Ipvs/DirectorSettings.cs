@@ -20,7 +20,7 @@ internal static class DirectorSettings
         // A connection to a server that was taken away ends at its next packet: without this it is silently dropped until it times out.
         // It also lets a repeated SYN leave a server whose weight is 0 by now, instead of waiting for a dead one.
         ("net/ipv4/vs/expire_nodest_conn", "1"),
-        // The same for affinity: a client whose server got weight 0 is scheduled anew.
+        // The same for affinity: a client whose server got weight 0 is scheduled again.
         ("net/ipv4/vs/expire_quiescent_template", "1"),
         // Direct routing never sees replies, so conntrack would hold half of each connection, take it for invalid, and cost for it.
         ("net/ipv4/vs/conntrack", "0"),

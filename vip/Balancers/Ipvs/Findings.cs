@@ -14,8 +14,8 @@ internal sealed class Findings(bool write, DateTimeOffset now)
     internal DateTimeOffset? NextDue { get; private set; }
     internal int ErrorCount => _errors.Count;
 
-    internal void Changed(VipNetwork network, string where, string what, bool mended = false) =>
-        _changes.Add(new VipChange(BalancerNames.Ipvs, network.Name, where, what, mended));
+    internal void Changed(VipNetwork network, string where, string what, bool repaired = false) =>
+        _changes.Add(new VipChange(BalancerNames.Ipvs, network.Name, where, what, repaired));
 
     internal void Failed(VipNetwork network, string? service, string where, string message, bool gone = false) =>
         _errors.Add(new VipError(BalancerNames.Ipvs, network.Name, service, where, message, gone));

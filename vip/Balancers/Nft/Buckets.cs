@@ -10,7 +10,7 @@ public static class Buckets
     public const int Usual = 128;
 
     /// <summary>What a service class can say (<see cref="ServiceClass"/>).</summary>
-    public const int Most = 16383;
+    public const int Max = 16383;
 
     /// <summary>Buckets of a service whose scheduler is a consistent hash.</summary>
     public const int Consistent = 257;
@@ -67,27 +67,27 @@ public static class Buckets
         }
         if (servers == 0)
             return new int[weights.Length];
-        if (servers > Most)
-            throw new ArgumentException($"a service can have at most {Most} backends, not {servers}", nameof(weights));
+        if (servers > Max)
+            throw new ArgumentException($"a service can have at most {Max} backends, not {servers}", nameof(weights));
         var best = new int[weights.Length];
         var candidate = new int[weights.Length];
-        var least = double.PositiveInfinity;
-        var cap = Math.Min(Most, Math.Max(Usual, servers + servers / 2));
+        var min = double.PositiveInfinity;
+        var cap = Math.Min(Max, Math.Max(Usual, servers + servers / 2));
         for (var total = servers; total <= cap; total++)
         {
             var error = Apportion(weights, sum, total, candidate);
-            if (error >= least)
+            if (error >= min)
                 continue;
-            least = error;
+            min = error;
             (best, candidate) = (candidate, best);
-            if (least <= 1)
+            if (min <= 1)
                 break;
         }
         return best;
     }
 
     private static bool AreEqual(ReadOnlySpan<int> weights) =>
-        weights.Length is > 0 and <= Most && weights[0] > 0 && !weights.ContainsAnyExcept(weights[0]);
+        weights.Length is > 0 and <= Max && weights[0] > 0 && !weights.ContainsAnyExcept(weights[0]);
 
     /// <summary>Largest remainders, with at least one each.</summary>
     /// <returns>The worst deviation, in units of what is tolerated.</returns>
@@ -102,12 +102,12 @@ public static class Buckets
         for (; left != 0; left -= Math.Sign(left))
         {
             var chosen = -1;
-            var most = double.NegativeInfinity;
+            var max = double.NegativeInfinity;
             for (var i = 0; i < weights.Length; i++)
             {
                 var lack = (weights[i] / sum * total - counts[i]) * Math.Sign(left);
-                if (weights[i] > 0 && lack > most && (left > 0 || counts[i] > 1))
-                    (chosen, most) = (i, lack);
+                if (weights[i] > 0 && lack > max && (left > 0 || counts[i] > 1))
+                    (chosen, max) = (i, lack);
             }
             if (chosen < 0)
                 return double.PositiveInfinity;

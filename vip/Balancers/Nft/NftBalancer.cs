@@ -123,7 +123,7 @@ public sealed class NftBalancer : IBalancer
                 foreach (var image in result.Updated)
                     updated[image] = updated.GetValueOrDefault(image) + 1;
                 changes.AddRange(result.Changes.Select(change =>
-                    new VipChange(Name, NameOf(change.Image), path, change.What, change.Mended)));
+                    new VipChange(Name, NameOf(change.Image), path, change.What, change.Repaired)));
                 if (!observe)
                     netns.PrepareTracking((container, added) => TrackOlderConnections(config, container, added, aliases));
             }

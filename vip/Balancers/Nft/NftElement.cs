@@ -7,13 +7,13 @@ namespace OverlayNet.Vip.Balancers.Nft;
 /// <summary>Key of an element of one of the maps: at most 24 octets, zero-padded.</summary>
 internal readonly record struct NftKey(NftMap Map, ulong A, ulong B, ulong C)
 {
-    internal const int Most = 24;
+    internal const int Max = 24;
 
     internal static NftKey Read(NftMap map, ReadOnlySpan<byte> octets)
     {
-        Span<byte> padded = stackalloc byte[Most];
+        Span<byte> padded = stackalloc byte[Max];
         padded.Clear();
-        octets[..Math.Min(octets.Length, Most)].CopyTo(padded);
+        octets[..Math.Min(octets.Length, Max)].CopyTo(padded);
         var words = MemoryMarshal.Cast<byte, ulong>(padded);
         return new NftKey(map, words[0], words[1], words[2]);
     }
@@ -33,7 +33,7 @@ internal readonly record struct NftKey(NftMap Map, ulong A, ulong B, ulong C)
 
     internal static NftKey Port(IPAddress vip, byte protocol, ushort port)
     {
-        Span<byte> octets = stackalloc byte[Most];
+        Span<byte> octets = stackalloc byte[Max];
         octets.Clear();
         vip.TryWriteBytes(octets, out var length);
         octets[length] = protocol;
@@ -45,7 +45,7 @@ internal readonly record struct NftKey(NftMap Map, ulong A, ulong B, ulong C)
     /// <param name="bucket">Or slot.</param>
     internal static NftKey Bucket(NftMap map, IPAddress vip, uint bucket)
     {
-        Span<byte> octets = stackalloc byte[Most];
+        Span<byte> octets = stackalloc byte[Max];
         octets.Clear();
         vip.TryWriteBytes(octets, out var length);
         // Marks are in host byte order.

@@ -7,7 +7,7 @@ namespace OverlayNet.Vip.Balancers.Nft;
 /// <param name="Updated">Tables in which only what changed between two versions was written.</param>
 /// <param name="Written">Messages committed (or, when only looking, that would be).</param>
 internal sealed record SyncResult(IReadOnlyList<NftImage> Updated, int Written,
-    IReadOnlyList<(NftImage? Image, string What, bool Mended)> Changes);
+    IReadOnlyList<(NftImage? Image, string What, bool Repaired)> Changes);
 
 /// <summary>
 /// The nft writer's memory of one namespace: which version of which table it holds, and the generation of its rule set after our last

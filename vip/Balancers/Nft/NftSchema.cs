@@ -196,7 +196,7 @@ internal sealed class NftSchema(NfFamily family, int vni, Entrance? entrance = n
 
     private IEnumerable<RuleSpec> ChooseWithAffinity(ServiceClass service)
     {
-        // The server may have gone since: then the slot is in no map, the rule does not match, and the choice is made anew.
+        // The server may have gone since: then the slot is in no map, the rule does not match, and the choice is made again.
         if (service.Ported && HasOwnPorts)
             yield return RuleSpec.Of("a known client's server at its own port", TranslateToOwnPort(Known()));
         yield return RuleSpec.Of("a known client's server", Translate(service, Known()));

@@ -208,7 +208,7 @@ internal static class NftTableWriter
 
     private static void AddElement(ref NfTablesBatch batch, NftSchema schema, NftKey key, NftData data)
     {
-        Span<byte> keyOctets = stackalloc byte[NftKey.Most];
+        Span<byte> keyOctets = stackalloc byte[NftKey.Max];
         Span<byte> dataOctets = stackalloc byte[16];
         keyOctets = keyOctets[..schema.KeyLength(key.Map)];
         dataOctets = dataOctets[..schema.DataLength(key.Map)];
@@ -219,7 +219,7 @@ internal static class NftTableWriter
 
     private static void DeleteElement(ref NfTablesBatch batch, NftSchema schema, NftKey key)
     {
-        Span<byte> octets = stackalloc byte[NftKey.Most];
+        Span<byte> octets = stackalloc byte[NftKey.Max];
         octets = octets[..schema.KeyLength(key.Map)];
         key.Write(octets);
         batch.DeleteElement(schema.Table, NftSchema.NameOf(key.Map), octets);

@@ -14,7 +14,7 @@ namespace OverlayNet.Vip.Balancers.Nft;
 /// Without affinity only.</param>
 internal readonly record struct ServiceClass(int Buckets, bool Ported, bool Hashed, int AffinitySeconds, ushort OwnTurns = 0)
 {
-    private const int BucketBits = 14, MostAffinity = 65535;
+    private const int BucketBits = 14, MaxAffinity = 65535;
     private const uint PortedBit = 1 << BucketBits, HashedBit = 1 << BucketBits + 1;
     private const int AffinityShift = BucketBits + 2;
 
@@ -23,10 +23,10 @@ internal readonly record struct ServiceClass(int Buckets, bool Ported, bool Hash
     internal uint Id =>
         (uint)Buckets | (Ported ? PortedBit : 0) | (Hashed
             ? HashedBit
-            : 0) | (AffinitySeconds > 0 ? (uint)Math.Min(AffinitySeconds, MostAffinity) : OwnTurns) << AffinityShift;
+            : 0) | (AffinitySeconds > 0 ? (uint)Math.Min(AffinitySeconds, MaxAffinity) : OwnTurns) << AffinityShift;
 
     internal string Chain => Buckets == 0 ? "refuse" : string.Create(CultureInfo.InvariantCulture,
-        $"{(Ported ? "port" : "any")}-{(Hashed ? "hash" : "turn")}-{Buckets}{(AffinitySeconds > 0 ? $"-sticky-{Math.Min(AffinitySeconds, MostAffinity)}" : OwnTurns > 0 ? $"-of-{OwnTurns}" : "")}");
+        $"{(Ported ? "port" : "any")}-{(Hashed ? "hash" : "turn")}-{Buckets}{(AffinitySeconds > 0 ? $"-sticky-{Math.Min(AffinitySeconds, MaxAffinity)}" : OwnTurns > 0 ? $"-of-{OwnTurns}" : "")}");
 
     /// <summary>The chain that counts turns for this number of buckets; null when none is needed.</summary>
     internal string? TurnChain => Buckets > 1 && !Hashed && OwnTurns == 0 ? TurnChainOf(Buckets) : null;

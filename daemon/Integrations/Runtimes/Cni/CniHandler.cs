@@ -123,7 +123,7 @@ internal sealed class CniHandler(NodeAgent agent)
         return [];
     }
 
-    // As the watch stream: its signs of life come each second.
+    // As the watch stream: its heartbeats come each second.
     private static readonly TimeSpan ManagerSilence = TimeSpan.FromSeconds(5);
 
     private static CniException NotAvailable(string message, string remedy) => new(CniErrorCode.NotAvailable, message, remedy);

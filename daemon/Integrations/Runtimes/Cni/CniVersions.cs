@@ -19,7 +19,7 @@ public static class CniVersions
     }
 
     /// <summary>Whether a version is at least another; both are supported ones.</summary>
-    public static bool AtLeast(string version, string least) => Array.IndexOf(Known, version) >= Array.IndexOf(Known, least);
+    public static bool AtLeast(string version, string min) => Array.IndexOf(Known, version) >= Array.IndexOf(Known, min);
 
     /// <exception cref="CniException">Code 1: the command came with a later version.</exception>
     public static void RequireCommand(string command, string version)

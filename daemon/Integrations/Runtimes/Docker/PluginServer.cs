@@ -21,7 +21,7 @@ internal enum PluginScope
 internal sealed partial class PluginServer : IAsyncDisposable
 {
     private const int MaxBody = 1 << 20;
-    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
     private readonly string _path;
     private readonly Func<DockerRuntime> _runtime;
     private readonly PluginScope _scope;
@@ -61,7 +61,7 @@ internal sealed partial class PluginServer : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _app.StopAsync(StopPatience);
+        await _app.StopAsync(StopTimeout);
         await _app.DisposeAsync();
         File.Delete(_path);
     }

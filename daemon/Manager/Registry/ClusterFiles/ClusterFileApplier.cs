@@ -29,21 +29,21 @@ internal static class ClusterFileApplier
         var isStale = !await registry.Replica.ConfirmAsync(cancel);
         if (isStale && !request.DryRun)
             throw Refuse.Unavailable("this manager has no quorum, so it cannot tell whether the cluster matches the files");
-        var trial = registry.Copy();
-        var reviewed = request.Revision is { } asOf ? new ReviewedRevision(trial.Replica.State.Copy(), asOf) : null;
-        var revision = trial.Current.Revision;
+        var dryRun = registry.Copy();
+        var reviewed = request.Revision is { } asOf ? new ReviewedRevision(dryRun.Replica.State.Copy(), asOf) : null;
+        var revision = dryRun.Current.Revision;
         var unmerged = new List<ApplyProblem>();
-        request = MergedObjects.Resolve(trial.Current, request, unmerged);
+        request = MergedObjects.Resolve(dryRun.Current, request, unmerged);
         if (unmerged.Count > 0)
             return new ApplyReport { Revision = revision, Problems = unmerged };
-        var steps = new ObjectSteps(request, trial.Current, by, checkPorts);
+        var steps = new ObjectSteps(request, dryRun.Current, by, checkPorts);
         var (described, removals) = (steps.Make(), steps.Remove());
         var ((plan, unchanged, problems), noRoom) = await UplinkRoom.CheckBatchAsync(
-            () => TryAsync(trial, [.. described, .. request.Prune ? removals : []], reviewed, by, cancel), () => trial.Current);
+            () => TryAsync(dryRun, [.. described, .. request.Prune ? removals : []], reviewed, by, cancel), () => dryRun.Current);
         if (noRoom is not null)
             problems.Add(new ApplyProblem
             {
-                Object = described.FirstOrDefault(step => step.Find(trial.Current)?.Key == noRoom.Holder)?.Object,
+                Object = described.FirstOrDefault(step => step.Find(dryRun.Current)?.Key == noRoom.Holder)?.Object,
                 Error = noRoom.Error,
             });
         if (request.Prune && plan.Count > 0 && problems.Count == 0 && reviewed?.ConflictOfSet(request.Set!) is { } conflict)
@@ -56,7 +56,7 @@ internal static class ClusterFileApplier
             Changes = [.. plan.Select(planned => planned.Change)],
             Left = request.Prune ? [] : [.. removals.Select(step => $"{step.Kind} {step.Name}")],
             Unowned = request is { Prune: true, Merge: null }
-                ? [.. described.Where(step => step.Find(trial.Current) is { Set: null }).Select(step => $"{step.Kind} {step.Name}")]
+                ? [.. described.Where(step => step.Find(dryRun.Current) is { Set: null }).Select(step => $"{step.Kind} {step.Name}")]
                 : [],
             Problems = problems,
         };
@@ -71,21 +71,21 @@ internal static class ClusterFileApplier
     /// place, and after everything else.
     /// </summary>
     private static async Task<(List<Planned> Plan, int Unchanged, List<ApplyProblem> Problems)> TryAsync(
-        ClusterRegistry trial, List<ObjectStep> steps, ReviewedRevision? reviewed, string by, CancellationToken cancel)
+        ClusterRegistry dryRun, List<ObjectStep> steps, ReviewedRevision? reviewed, string by, CancellationToken cancel)
     {
         var (plan, unchanged) = (new List<Planned>(), 0);
         var changed = new List<(ObjectStep Step, ErrorBody Error)>();
-        var (start, waits, queue) = (trial.Current, new Dictionary<ObjectStep, int>(), new StepQueue(steps));
+        var (start, waits, queue) = (dryRun.Current, new Dictionary<ObjectStep, int>(), new StepQueue(steps));
         while (true)
         {
             var isStuck = true;
             queue.StartRound();
             while (queue.Next() is { } step)
             {
-                var before = step.Find(trial.Current);
+                var before = step.Find(dryRun.Current);
                 try
                 {
-                    await step.Change(trial, null, cancel);
+                    await step.Change(dryRun, null, cancel);
                 }
                 catch (RegistryException e)
                 {
@@ -95,7 +95,7 @@ internal static class ClusterFileApplier
                 isStuck = false;
                 if (before is not null)
                     queue.Wake(before.Key);
-                var after = step.Find(trial.Current);
+                var after = step.Find(dryRun.Current);
                 if (IsSame(before?.Object, after?.Object) && before?.Set == after?.Set)
                     unchanged++;
                 else if (reviewed?.Conflict(step, before, after) is { } conflict)
@@ -106,13 +106,13 @@ internal static class ClusterFileApplier
             if (!isStuck)
                 continue;
             var refused = queue.Refused;
-            if (await TrySwapsAsync(trial, refused, reviewed?.Revision, by, cancel) is { Count: > 0 } swapped)
+            if (await TrySwapsAsync(dryRun, refused, reviewed?.Revision, by, cancel) is { Count: > 0 } swapped)
             {
                 plan.AddRange(swapped);
                 var done = swapped.Select(planned => planned.Step.Object).ToHashSet();
                 queue = new([.. refused.Select(refusal => refusal.Step).Where(step => !done.Contains(step.Object))]);
             }
-            else if (!await SkipQuarantinesAsync(trial, refused, waits, cancel))
+            else if (!await SkipQuarantinesAsync(dryRun, refused, waits, cancel))
             {
                 return (plan, unchanged, Problems([.. changed, .. refused]));
             }
@@ -122,13 +122,13 @@ internal static class ClusterFileApplier
     /// <summary>Ends on the copy the quarantines that <see cref="ChangeAsync"/> will wait for.</summary>
     /// <returns>False: there are none.</returns>
     private static async Task<bool> SkipQuarantinesAsync(
-        ClusterRegistry trial, List<(ObjectStep Step, ErrorBody Error)> refused, Dictionary<ObjectStep, int> waits,
+        ClusterRegistry dryRun, List<(ObjectStep Step, ErrorBody Error)> refused, Dictionary<ObjectStep, int> waits,
         CancellationToken cancel)
     {
         var skipped = false;
         foreach (var (step, error) in refused)
         {
-            if (await trial.Vips.Quarantine.WaitAsync(error, cancel) is { } seconds)
+            if (await dryRun.Vips.Quarantine.WaitAsync(error, cancel) is { } seconds)
                 (waits[step], skipped) = (Math.Max(seconds, waits.GetValueOrDefault(step)), true);
         }
         return skipped;
@@ -149,23 +149,23 @@ internal static class ClusterFileApplier
     /// <summary>Services that each want a port of another are updated in one transaction, which the first one's step makes.</summary>
     /// <returns>Empty: that does not help.</returns>
     private static async Task<List<Planned>> TrySwapsAsync(
-        ClusterRegistry trial, List<(ObjectStep Step, ErrorBody Error)> refused, long? asOf, string by, CancellationToken cancel)
+        ClusterRegistry dryRun, List<(ObjectStep Step, ErrorBody Error)> refused, long? asOf, string by, CancellationToken cancel)
     {
-        var (before, swapped) = (trial.Current, new List<Planned>());
+        var (before, swapped) = (dryRun.Current, new List<Planned>());
         var steps = refused.Where(one => one.Error.Code == PublishingChecks.PortTaken && one.Step.Update?.Invoke(before) is not null);
         foreach (var group in PortSwaps.Groups(before, steps.Select(one => one.Step)))
-            swapped.AddRange(await TrySwapAsync(trial, group, asOf, by, cancel));
+            swapped.AddRange(await TrySwapAsync(dryRun, group, asOf, by, cancel));
         return swapped;
     }
 
     private static async Task<List<Planned>> TrySwapAsync(
-        ClusterRegistry trial, List<ObjectStep> steps, long? asOf, string by, CancellationToken cancel)
+        ClusterRegistry dryRun, List<ObjectStep> steps, long? asOf, string by, CancellationToken cancel)
     {
-        var before = trial.Current;
+        var before = dryRun.Current;
         var updates = steps.ConvertAll(step => step.Update!(before)!.Value);
         try
         {
-            await trial.Services.UpdateTogetherAsync(updates, by, cancel, asOf);
+            await dryRun.Services.UpdateTogetherAsync(updates, by, cancel, asOf);
         }
         catch (RegistryException)
         {
@@ -178,7 +178,7 @@ internal static class ClusterFileApplier
                     ? registry.Services.UpdateTogetherAsync(updates, by, token, revision)
                     : Task.FromResult(registry.Current.Revision),
             },
-            ChangeOf(step, step.Find(before), step.Find(trial.Current))));
+            ChangeOf(step, step.Find(before), step.Find(dryRun.Current))));
     }
 
     private static ObjectChange ChangeOf(ObjectStep step, FoundObject? before, FoundObject? after) => new()

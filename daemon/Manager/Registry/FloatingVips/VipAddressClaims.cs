@@ -39,16 +39,17 @@ internal static class VipAddressClaims
             throw Refuse.Conflict("address-in-network", "addresses", address.ToString(),
                 $"the address is inside overlay network '{network.Name}'",
                 "choose an address in the hosts' subnet");
-        var (taken, restsUntil) = draft.State.VipAddresses[address];
+        var (taken, quarantinedUntil) = draft.State.VipAddresses[address];
         if (taken is not null)
             throw Refuse.Conflict("address-taken", "addresses", address.ToString(),
                 $"floating VIP '{snapshot.Vips.GetValueOrDefault(taken)?.Name ?? taken}' already has this address",
                 "choose another address, or remove that floating VIP first").HeldBy(Kinds.Vip.Key(taken));
         // By the moment it is known whose rest it is: another VIP may have had the address since.
-        if (restsUntil > draft.NowUnixMs && vip.GivenUp.GetValueOrDefault(address.ToString()) != restsUntil)
+        if (quarantinedUntil > draft.NowUnixMs && vip.GivenUp.GetValueOrDefault(address.ToString()) != quarantinedUntil)
             throw Refuse.Conflict(VipQuarantine.ErrorCode, "addresses", address.ToString(),
                 "the address was released recently and is quarantined, because its last holder may still be using it",
-                string.Create(CultureInfo.InvariantCulture, $"try again in {Math.Ceiling((restsUntil - draft.NowUnixMs) / 1000.0):0} s"));
+                string.Create(CultureInfo.InvariantCulture,
+                    $"try again in {Math.Ceiling((quarantinedUntil - draft.NowUnixMs) / 1000.0):0} s"));
         draft.GuardUnchanged(Keys.VipAddress(address));
         draft.Mark(Keys.VipAddress(address), vip.Id);
     }
@@ -59,7 +60,7 @@ internal static class VipAddressClaims
         foreach (var address in addresses)
         {
             if (mayBeHeld)
-                draft.Mark(Keys.VipAddress(address), VipAddressTable.RestsUntil(QuarantineEnd(draft, vip)));
+                draft.Mark(Keys.VipAddress(address), VipAddressTable.QuarantinedUntil(QuarantineEnd(draft, vip)));
             else
                 draft.Release(Keys.VipAddress(address));
         }

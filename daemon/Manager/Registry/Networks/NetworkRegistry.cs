@@ -177,20 +177,20 @@ public sealed class NetworkRegistry(RegistryCore core)
     {
         foreach (var node in snapshot.DataNodes)
         {
-            var most = NetworkMtu.MaxAt(snapshot, network, node);
-            if (network.Subnet6 is not null && most < OverlayMtu.MinIPv6)
+            var max = NetworkMtu.MaxAt(snapshot, network, node);
+            if (network.Subnet6 is not null && max < OverlayMtu.MinIPv6)
             {
                 if (FragmentationRemedy(snapshot, node) is { } remedy)
                     throw Refuse.Invalid("mtu-too-small", "subnet6", network.Subnet6.ToString(),
-                        $"the MTU {node.UnderlayMtu} of node '{node.Name}' leaves {most} bytes inside VXLAN, but IPv6 needs 1280",
-                        $"leave --subnet6 out, raise that node's MTU to {node.UnderlayMtu + OverlayMtu.MinIPv6 - most}, or {remedy}");
-                most = OverlayMtu.MinIPv6;
+                        $"the MTU {node.UnderlayMtu} of node '{node.Name}' leaves {max} bytes inside VXLAN, but IPv6 needs 1280",
+                        $"leave --subnet6 out, raise that node's MTU to {node.UnderlayMtu + OverlayMtu.MinIPv6 - max}, or {remedy}");
+                max = OverlayMtu.MinIPv6;
             }
-            if (network.Mtu > most)
+            if (network.Mtu > max)
                 throw Refuse.Invalid("mtu-too-large", "mtu", Names.Text(network.Mtu),
-                    $"node '{node.Name}' supports an MTU of at most {most} (its underlay MTU {node.UnderlayMtu} minus " +
+                    $"node '{node.Name}' supports an MTU of at most {max} (its underlay MTU {node.UnderlayMtu} minus " +
                         "the encapsulation overhead)",
-                    $"use {most} or less, or 0 to derive the MTU from the underlay");
+                    $"use {max} or less, or 0 to derive the MTU from the underlay");
         }
     }
 

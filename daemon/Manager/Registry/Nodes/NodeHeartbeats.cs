@@ -269,7 +269,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         {
             if (core.Replica.IsStale)
             {
-                liveness.ListenAnew();
+                liveness.ListenAgain();
                 continue;
             }
             foreach (var (node, silence) in liveness.Silent(core.Current.Nodes.Values.Where(n => n.State == NodeState.Ready)))

@@ -117,7 +117,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     }
 
     /// <summary>What comes from now on counts: this manager could not know before, for want of a majority.</summary>
-    public void ListenAnew() => _listeningSince = _lastLook = time.GetTimestamp();
+    public void ListenAgain() => _listeningSince = _lastLook = time.GetTimestamp();
 
     /// <summary>Whether a node has been silent for so long, or for the whole time-out where that is shorter, since this manager
     /// listens.</summary>

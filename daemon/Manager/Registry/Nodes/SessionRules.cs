@@ -26,7 +26,7 @@ internal enum SessionVerdict
 internal readonly record struct SessionRules(TimeSpan NodeTimeout)
 {
     /// <summary>Three heartbeats.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3);
 
     /// <param name="known">Who had the node's session last; null: only daemons that do not say.</param>
     /// <param name="said">Who asks for it.</param>
@@ -46,9 +46,9 @@ internal readonly record struct SessionRules(TimeSpan NodeTimeout)
         // The number after the one it knows may be its own: it was killed before it could write it down.
         var isBehind = said.Number < known.Number - 1;
         var isUsual = atHome && (!isBehind || DirectoryIdentity.IsSameBoot(known.Place, said.Place));
-        if (silence >= (isUsual ? Patience : NodeTimeout))
+        if (silence >= (isUsual ? Timeout : NodeTimeout))
             return SessionVerdict.Next;
         // A heartbeat may have been under way when its sender ended.
-        return asking - silence > Patience ? SessionVerdict.Copy : SessionVerdict.Undecided;
+        return asking - silence > Timeout ? SessionVerdict.Copy : SessionVerdict.Undecided;
     }
 }

@@ -36,7 +36,7 @@ public sealed partial class SqliteStore : IRegistryStore
     private const int MaxGroup = 256;
 
     /// <summary>Ticks of the stopwatch; a disk may take long, and nobody is to wait for what may not come.</summary>
-    private static readonly long MostWait = Stopwatch.Frequency / 500;
+    private static readonly long MaxWait = Stopwatch.Frequency / 500;
     private const int HistoryPage = 2000;
     private const int ImportPage = 1000, HistoryOnFullDisk = 500;
     private static readonly TimeSpan MaintenancePeriod = TimeSpan.FromSeconds(30);
@@ -293,7 +293,7 @@ public sealed partial class SqliteStore : IRegistryStore
     /// </summary>
     private void Gather(List<WriteRequest> group, int lastCount, long lastTicks)
     {
-        var until = Stopwatch.GetTimestamp() + Math.Min(lastTicks / 4, MostWait);
+        var until = Stopwatch.GetTimestamp() + Math.Min(lastTicks / 4, MaxWait);
         while (group.Count < MaxGroup)
         {
             if (_queue.TryTake(out var another))

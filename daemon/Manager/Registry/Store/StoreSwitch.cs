@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 namespace OverlayNet.Daemon.Registry.Store;
 
 /// <summary>
-/// A store that can be replaced by another while it is in use: watches break off, so that who follows reads the whole anew, and
+/// A store that can be replaced by another while it is in use: watches break off, so that who follows reads the whole again, and
 /// transactions planned on the old one are refused by the new one, since its incarnation is another.
 /// </summary>
 public sealed class StoreSwitch(IRegistryStore first) : IRegistryStore

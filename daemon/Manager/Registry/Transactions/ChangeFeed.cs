@@ -22,7 +22,7 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
 
     // A write to a watcher costs about 40 us however little it says. So each of very many waits a little after one, and then gets all that
     // has happened in one write: 0.4 s for 5,000 watchers.
-    private const int FewWatchers = 500, MostJoinedBytes = 64 << 10;
+    private const int FewWatchers = 500, MaxJoinedBytes = 64 << 10;
     private static readonly TimeSpan PausePerWatcher = TimeSpan.FromMicroseconds(80);
 
     private readonly RecentLog<(long Revision, ReadOnlyMemory<byte> Line, string? History)> _log = new(revisions);
@@ -31,7 +31,7 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
     private volatile Keepalive? _keepalive;
     private int _watchers, _rewinds;
 
-    /// <summary>Begins anew: every watcher gets a snapshot, but for those that lack no more than what is recent.</summary>
+    /// <summary>Begins again: every watcher gets a snapshot, but for those that lack no more than what is recent.</summary>
     /// <param name="recent">What led to the snapshot, a message for each visible revision after <paramref name="since"/>.</param>
     public void Start(Snapshot snapshot, long since, IEnumerable<WatchMessage> recent)
     {
@@ -130,7 +130,7 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
                     yield return entry.Line;
                 yield break;
             }
-            if (_watchers > FewWatchers && lines.Sum(entry => (long)entry.Line.Length) is > 0 and <= MostJoinedBytes and var length)
+            if (_watchers > FewWatchers && lines.Sum(entry => (long)entry.Line.Length) is > 0 and <= MaxJoinedBytes and var length)
             {
                 var joined = new ArrayBufferWriter<byte>((int)length);
                 lines.ForEach(entry => joined.Write(entry.Line.Span));

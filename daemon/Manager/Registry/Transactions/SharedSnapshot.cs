@@ -15,16 +15,16 @@ internal sealed class SharedSnapshot
 
     private sealed record Written(long Incarnation, long Revision, IReadOnlyList<ReadOnlyMemory<byte>> Pieces);
 
-    /// <param name="least">The oldest revision that will do.</param>
+    /// <param name="min">The oldest revision that will do.</param>
     /// <returns>The revision it shows, and the line in pieces.</returns>
-    public async Task<(long Revision, IReadOnlyList<ReadOnlyMemory<byte>> Pieces)> OfAsync(Snapshot newest, long least,
+    public async Task<(long Revision, IReadOnlyList<ReadOnlyMemory<byte>> Pieces)> OfAsync(Snapshot newest, long min,
         CancellationToken cancel)
     {
         await _gate.WaitAsync(cancel);
         try
         {
             if (!_last.TryGetTarget(out var last) || last.Incarnation != newest.Incarnation
-                || last.Revision < least || last.Revision > newest.Revision)
+                || last.Revision < min || last.Revision > newest.Revision)
                 _last.SetTarget(last = Write(newest));
             return (last.Revision, last.Pieces);
         }

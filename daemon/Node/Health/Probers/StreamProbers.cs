@@ -13,7 +13,7 @@ namespace OverlayNet.Daemon.Health.Probers;
 /// <summary>Checks over a TCP connection: that alone, HTTP, HTTPS, gRPC.</summary>
 internal static class StreamProbers
 {
-    private const int MostBody = 64 << 10, MostHead = 16 << 10;
+    private const int MaxBody = 64 << 10, MaxHead = 16 << 10;
 
     /// <param name="socket">Made in the network's namespace, not connected; stays the caller's to dispose.</param>
     /// <param name="cancellation">Ends at the check's time-out.</param>
@@ -63,7 +63,7 @@ internal static class StreamProbers
         where TBytes : IBytes
     {
         await bytes.WriteAsync(HttpRequest(plan), cancellation);
-        var buffer = ArrayPool<byte>.Shared.Rent(plan.Check.Body is null ? 2048 : MostHead + MostBody);
+        var buffer = ArrayPool<byte>.Shared.Rent(plan.Check.Body is null ? 2048 : MaxHead + MaxBody);
         try
         {
             var length = 0;

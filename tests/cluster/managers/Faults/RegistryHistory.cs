@@ -157,16 +157,16 @@ public static class RegistryJudge
             }
             if (!read.Fresh)
                 continue;
-            var least = Math.Max(
+            var min = Math.Max(
                 writes.Where(w => w.Returned < read.Invoked).Select(w => w.Version).DefaultIfEmpty(-1).Max(),
                 fresh.Where(f => f.Returned < read.Invoked).Select(f => f.Version).DefaultIfEmpty(-1).Max());
             var version = read.Version ?? (deletion is not null ? deletion.Version : -1);
             // Absent may also mean: not yet there.
-            if (read.Version is null && deletion is not null && least == -1)
+            if (read.Version is null && deletion is not null && min == -1)
                 version = -1;
-            if (version < least)
+            if (version < min)
                 complaints.Add($"{read.By} read {key} at {(read.Version is { } v ? $"version {Text(v)}" : "nothing")} and called it " +
-                    $"fresh, but version {Text(least)} was certain before (asked at {Text(read.Invoked)}, answered " +
+                    $"fresh, but version {Text(min)} was certain before (asked at {Text(read.Invoked)}, answered " +
                         $"at {Text(read.Returned)}; {string.Join(", ", writes.Select(w => $"{w.Version}{(w.Deletes ? "d" : "")}: {Text(w.Invoked)}-{(w.Acknowledged ? Text(w.Returned) : "")}"))})");
             else
                 fresh.Add((read.Returned, version));

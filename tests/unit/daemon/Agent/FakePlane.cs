@@ -24,9 +24,9 @@ internal sealed class FakePlane : IDataPlane
     /// <summary>Called for each revision that is applied; may throw, or take its time.</summary>
     public Action<long> Applying { get; set; } = _ => { };
 
-    public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Comparison comparison)
+    public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Resync resync)
     {
-        var whole = comparison.Whole || comparison.Periodic;
+        var whole = resync.Whole || resync.Periodic;
         lock (_gate)
             _calls.Add((snapshot.Revision, suppressed, whole));
         Last = snapshot;

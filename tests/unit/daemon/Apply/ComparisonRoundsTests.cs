@@ -2,7 +2,7 @@ using OverlayNet.Daemon.Apply;
 
 namespace OverlayNet.UnitTests.Daemon.Apply;
 
-public sealed class ComparisonRoundsTests
+public sealed class ResyncRoundsTests
 {
     private readonly ManualTime _time = new();
 
@@ -10,12 +10,12 @@ public sealed class ComparisonRoundsTests
     [InlineData(0, 1)]
     [InlineData(4, 1)]
     [InlineData(10, 3)]
-    [InlineData(100, ComparisonRounds.Turns)]
-    [InlineData(3000, ComparisonRounds.Turns)]
+    [InlineData(100, ResyncRounds.Turns)]
+    [InlineData(3000, ResyncRounds.Turns)]
     public void A_round_compares_each_network_once_and_vouches_for_the_revision_it_began_at(int count, int expectedTurns)
     {
         var networks = Enumerable.Range(0, count).Select(number => $"n{number}").ToList();
-        var rounds = new ComparisonRounds(_time);
+        var rounds = new ResyncRounds(_time);
 
         var turns = Enumerable.Range(0, expectedTurns).Select(turn => rounds.Next(networks, revision: 7 + turn)!.Value).ToList();
 
@@ -26,7 +26,7 @@ public sealed class ComparisonRoundsTests
     [Fact]
     public void A_second_of_work_is_followed_by_nineteen_of_rest()
     {
-        var rounds = new ComparisonRounds(_time);
+        var rounds = new ResyncRounds(_time);
         rounds.Spent(TimeSpan.FromSeconds(1));
 
         _time.Advance(TimeSpan.FromSeconds(18));

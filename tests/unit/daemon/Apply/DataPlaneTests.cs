@@ -50,7 +50,7 @@ public sealed class DataPlaneTests
         int CallsOfOneApply()
         {
             _steps.BalancerCalls = 0;
-            Assert.Empty(_plane.Apply(snapshot, NoneGone, Comparison.None).Errors);
+            Assert.Empty(_plane.Apply(snapshot, NoneGone, Resync.None).Errors);
             return _steps.BalancerCalls;
         }
 
@@ -105,7 +105,7 @@ public sealed class DataPlaneTests
     {
         _steps.Done.Clear();
         var snapshot = With([Own(NodeA, 2), .. endpoints]);
-        var outcome = _plane.Apply(snapshot.Apply(new WatchMessage { Revision = ++_revision }), gone, Comparison.None);
+        var outcome = _plane.Apply(snapshot.Apply(new WatchMessage { Revision = ++_revision }), gone, Resync.None);
         Assert.Equal(_revision, outcome.Revision);
         return [.. _steps.Done];
     }

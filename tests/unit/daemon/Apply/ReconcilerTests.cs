@@ -36,7 +36,7 @@ public sealed class ReconcilerTests
         loop.Reconciler.Wake();
         await Eventually.True(() => Compared() == 2);
 
-        loop.Reconciler.Mend();
+        loop.Reconciler.Repair();
         loop.Time.Advance(TimeSpan.FromMilliseconds(100));
         await Eventually.True(() => Compared() == 3);
     }
@@ -68,7 +68,7 @@ public sealed class ReconcilerTests
     {
         await using var loop = new LoopFixture(known: false);
         loop.Start();
-        loop.Reconciler.Mend();
+        loop.Reconciler.Repair();
         var stream = await loop.Manager.StreamFrom(-1);
         Assert.Empty(loop.Plane.Calls);
 
@@ -147,7 +147,7 @@ public sealed class ReconcilerTests
 
             var calls = loop.Plane.Calls.Count;
             loop.Reconciler.Wake();
-            loop.Reconciler.Mend();
+            loop.Reconciler.Repair();
             loop.Journal.Remove("e1", durably: false);
             loop.Reconciler.SetStopped(["e2"]);
             Assert.Equal(calls, loop.Plane.Calls.Count);

@@ -128,7 +128,7 @@ public sealed class BackendAgreementTests
 
     private static void CheckBalancerAndOffer(BackendScenario scenario, Snapshot snapshot)
     {
-        var plan = VipPlanner.Plan(snapshot, NodeA, new HashSet<string>(), Now, ways: scenario.Routes).Networks[0].Services;
+        var plan = VipPlanner.Plan(snapshot, NodeA, new HashSet<string>(), Now, routes: scenario.Routes).Networks[0].Services;
         var servers = plan.Single(service => service.Id == Web).RealServers.Where(server => server.Weight > 0);
         AssertSame(scenario.ViaVip.Select(one => $"{one} {scenario.WeightOf(one)} {(one == BackendScenario.ExternalAddress ? 9090 : 0)}"),
             servers.Select(server => $"{server.Address4 ?? server.Address6} {server.Weight} {server.Port}"));

@@ -23,7 +23,7 @@ internal sealed record BackendScenario(EndpointState First, EndpointState Furthe
 
     public string[] Own => Addresses[..3];
 
-    public PeerWays Routes => Peer == Unreachable ? new(PeerWays.Untried.Chosen.Add(("p", "w1"), null), []) : PeerWays.Untried;
+    public PeerRoutes Routes => Peer == Unreachable ? new(PeerRoutes.Untried.Chosen.Add(("p", "w1"), null), []) : PeerRoutes.Untried;
 
     public List<string> Candidates => [.. Own.Where(
         one => StateOf(one) is Healthy or Recovering or Unhealthy or Unreachable && !(Drained && one == FurtherAddress))];

@@ -18,11 +18,11 @@ public sealed class PeerNumberTests
         var held = peer.Numbers["web"];
         peer = peer with { Site = peer.Site with { Usage = new([held], new Dictionary<string, int>(), []) } };
 
-        var given = Enumerable.Range(0, 2 * PeeringRules.MostNumbers).Select(i => (peer = Assign(peer, $"s{i}")).Numbers[$"s{i}"]).ToList();
+        var given = Enumerable.Range(0, 2 * PeeringRules.MaxNumbers).Select(i => (peer = Assign(peer, $"s{i}")).Numbers[$"s{i}"]).ToList();
 
         Assert.DoesNotContain(held, given);
         // All others except the network's are used again.
-        Assert.Equal(PeeringRules.MostNumbers - 2, given.Distinct().Count());
+        Assert.Equal(PeeringRules.MaxNumbers - 2, given.Distinct().Count());
     }
 
     [Fact]

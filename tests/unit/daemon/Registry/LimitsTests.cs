@@ -26,14 +26,14 @@ public sealed class LimitsTests
     [InlineData("bytes in a string", 65536)]
     [InlineData("entries in a list", 16384)]
     [InlineData("fields", 256)]
-    public void The_limit_is_accepted_and_one_more_is_refused_by_its_name(string unit, int most)
+    public void The_limit_is_accepted_and_one_more_is_refused_by_its_name(string unit, int max)
     {
-        Inputs[unit](most);
+        Inputs[unit](max);
 
-        var refusal = Assert.Throws<RegistryException>(() => Inputs[unit](most + 1));
+        var refusal = Assert.Throws<RegistryException>(() => Inputs[unit](max + 1));
 
         Assert.Equal((400, "over-limit"), (refusal.Status, refusal.Error.Code));
-        Assert.Contains($"{most} {unit}", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains($"{max} {unit}", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

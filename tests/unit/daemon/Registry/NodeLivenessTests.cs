@@ -58,7 +58,7 @@ public sealed class NodeLivenessTests
         {
             // Cut off from the others, and so from what they hear: it looks at nobody.
             _time.Advance(TimeSpan.FromSeconds(1));
-            liveness.ListenAnew();
+            liveness.ListenAgain();
         }
         Assert.Empty(liveness.Silent(Nodes));
         Pass(liveness, 10);

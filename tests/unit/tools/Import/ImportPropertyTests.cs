@@ -148,5 +148,5 @@ public sealed class ImportPropertyTests : ImportFixture
     private T One<T>(T[] values) => values[_random.Next(values.Length)];
 
     /// <summary>At least one value, and none twice.</summary>
-    private T[] Some<T>(T[] values, int most) => [.. values.OrderBy(_ => _random.Next()).Take(1 + _random.Next(most))];
+    private T[] Some<T>(T[] values, int max) => [.. values.OrderBy(_ => _random.Next()).Take(1 + _random.Next(max))];
 }

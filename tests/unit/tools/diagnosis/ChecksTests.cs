@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Diagnosis;
 using OverlayNet.Tools.Diagnosis.Checks;
 using OverlayNet.Tools.Diagnosis.Readings;
@@ -34,8 +35,8 @@ public sealed class ChecksTests
     [InlineData(210_000, 262144, "warning")]
     [InlineData(262_144, 262144, "error")]
     [InlineData(5, 0, null)]
-    public void Followed_connections(long count, long most, string? severity) =>
-        Assert.Equal(severity, LimitChecks.Conntrack("the host", count, most).SingleOrDefault()?.Finding.Severity);
+    public void Followed_connections(long count, long max, string? severity) =>
+        Assert.Equal(severity, LimitChecks.Conntrack("the host", count, max).SingleOrDefault()?.Finding.Severity);
 
     [Fact]
     public void A_vip_that_nftables_fences_is_a_warning_with_the_cause()

@@ -62,7 +62,7 @@ internal static class FenceModelEncoding
         var timing = options.Timing;
         var ttl = timing.CandidateTime(timing.Ttl);
         var holdAll = options.Policy == StoreLossPolicy.HoldAll;
-        static TimeSpan AtLeast(TimeSpan value, TimeSpan least) => value < least ? least : value;
+        static TimeSpan AtLeast(TimeSpan value, TimeSpan min) => value < min ? min : value;
         var holder = fence.State == FenceState.Holder;
         var waits = fence.Lease?.Record is { } record && (record.Holder ?? record.ReleasedTo) is not null && !fence.OwnsRecord && !holder;
         // A holder's read follows a renewal that went unanswered: the next renewal is due at once.
@@ -247,19 +247,19 @@ internal static class FenceModelEncoding
         Span<int> order = stackalloc int[world.Nodes.Length];
         for (var i = 0; i < order.Length; i++)
             order[i] = i;
-        var least = Hash(world, order);
+        var min = Hash(world, order);
         if (!nodesAlike)
-            return least;
+            return min;
         // Heap's algorithm for two and three nodes: every order by swaps.
         (int, int)[] swaps = order.Length == 2 ? [(0, 1)] : [(0, 1), (0, 2), (0, 1), (0, 2), (0, 1)];
         foreach (var (a, b) in swaps)
         {
             (order[a], order[b]) = (order[b], order[a]);
             var hash = Hash(world, order);
-            least = hash < least ? hash : least;
+            min = hash < min ? hash : min;
         }
 
-        return least;
+        return min;
     }
 
     // The node at place p is world.Nodes[order[p]].

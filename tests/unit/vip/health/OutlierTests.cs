@@ -38,7 +38,7 @@ public sealed class OutlierTests
             var ((members, out_), percent) = drawn;
             var without = Math.Min(members, out_);
             var room = Outliers.Room(members, without, percent);
-            return room >= 0 && (room == 0 || (without + room) * 100 <= members * Math.Min(percent, Outliers.MostPercent));
+            return room >= 0 && (room == 0 || (without + room) * 100 <= members * Math.Min(percent, Outliers.MaxPercent));
         }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class OutlierTests
                              select Sight($"n{node}", id, flows, ill.Contains(id) ? flows : random.Next(10) == 0 ? 1 : 0);
                 foreach (var outlier in Outliers.Find(members.Count, sights).Take(Outliers.Room(members.Count, ejectedAt.Count, 10)))
                 {
-                    if (outlier.Troubled > outlier.Flows || outlier.Troubled < Outliers.LeastTroubled)
+                    if (outlier.Troubled > outlier.Flows || outlier.Troubled < Outliers.MinTroubled)
                         return false;
                     ejectedAt[outlier.Id] = step;
                 }

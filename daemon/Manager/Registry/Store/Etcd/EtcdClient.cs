@@ -38,7 +38,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     public static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(1.5);
 
     /// <summary>How long a call goes on trying: longer than an election (etcd.md: 1.2-2.2 s).</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(4);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(40);
     private static readonly TimeSpan MoveLogInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan ProbePeriod = TimeSpan.FromSeconds(1);
@@ -116,7 +116,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
         _probing = Supervisor.LoopAsync("etcd members", _ => ProbeAsync(probe), _stop.Token, _options.Time);
     }
 
-    /// <summary>A call that may be made again without harm: tried at one member after the other until the patience ends.</summary>
+    /// <summary>A call that may be made again without harm: tried at one member after the other until the timeout ends.</summary>
     /// <exception cref="GrpcException">Refused, or no member could answer.</exception>
     public async Task<TAnswer> ReadAsync<TRequest, TAnswer>(
         string method, TRequest request, MessageParser<TAnswer> parser, CancellationToken cancel, TimeSpan? attempt = null,
@@ -140,7 +140,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
             catch (GrpcException e) when (e.IsTransient)
             {
                 Failed(home, e);
-                if (_options.Time.GetElapsedTime(started) > Patience)
+                if (_options.Time.GetElapsedTime(started) > Timeout)
                     throw;
                 await Task.Delay(RetryPause, _options.Time, cancel);
             }
@@ -180,7 +180,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
             catch (GrpcException e) when (e.IsTransient)
             {
                 Failed(home, e);
-                if (_options.Time.GetElapsedTime(started) > Patience)
+                if (_options.Time.GetElapsedTime(started) > Timeout)
                     throw;
                 await Task.Delay(RetryPause, _options.Time, cancel);
             }

@@ -45,17 +45,17 @@ internal sealed class EtcdCommit(Transaction transaction, IReadOnlyList<Compare>
 /// <param name="time">Clock.</param>
 internal sealed class EtcdCommitter(EtcdClient client, Compare identity, TimeProvider time)
 {
-    /// <summary>Together with <see cref="MostOperations"/> within the 128 operations of an etcd that is not started by us: it adds up a
+    /// <summary>Together with <see cref="MaxOperations"/> within the 128 operations of an etcd that is not started by us: it adds up a
     /// path of nested ones.</summary>
-    private const int MostTogether = 64;
-    private const int MostOperations = 64;
+    private const int MaxTogether = 64;
+    private const int MaxOperations = 64;
 
     /// <summary>A third of what etcd takes in one request.</summary>
-    private const int MostBytes = 512 * 1024;
+    private const int MaxBytes = 512 * 1024;
 
     /// <summary>Later ones do not wait longer than this for an answer.</summary>
-    private static readonly TimeSpan MostHeldUp = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan MostGathering = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan MaxHeldUp = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan MaxGathering = TimeSpan.FromMilliseconds(2);
     private readonly Lock _gate = new();
     private readonly List<EtcdCommit> _waiting = [];
 
@@ -106,7 +106,7 @@ internal sealed class EtcdCommitter(EtcdClient client, Compare identity, TimePro
         while (true)
         {
             var begun = time.GetTimestamp();
-            await last.WaitAsync(MostHeldUp, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await last.WaitAsync(MaxHeldUp, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await GatherAsync(lastCount, time.GetElapsedTime(begun));
             if (Take() is not { } group)
                 return;
@@ -122,8 +122,8 @@ internal sealed class EtcdCommitter(EtcdClient client, Compare identity, TimePro
     private async Task GatherAsync(int lastCount, TimeSpan lastTime)
     {
         var begun = time.GetTimestamp();
-        var most = TimeSpan.FromTicks(Math.Min(lastTime.Ticks / 4, MostGathering.Ticks));
-        while (Waiting < lastCount && lastCount > 1 && time.GetElapsedTime(begun) < most)
+        var max = TimeSpan.FromTicks(Math.Min(lastTime.Ticks / 4, MaxGathering.Ticks));
+        while (Waiting < lastCount && lastCount > 1 && time.GetElapsedTime(begun) < max)
             await Task.Yield();
     }
 
@@ -136,7 +136,7 @@ internal sealed class EtcdCommitter(EtcdClient client, Compare identity, TimePro
         }
     }
 
-    /// <returns>What goes together; null: nothing waits, and the next commit begins anew.</returns>
+    /// <returns>What goes together; null: nothing waits, and the next commit begins again.</returns>
     private List<EtcdCommit>? Take()
     {
         lock (_gate)
@@ -165,9 +165,9 @@ internal sealed class EtcdCommitter(EtcdClient client, Compare identity, TimePro
     }
 
     private static bool FitsAmong(List<EtcdCommit> group, int bytes, EtcdCommit commit) =>
-        group.Count < MostTogether && bytes + commit.Bytes <= MostBytes && MayNest(group[0]) && MayNest(commit);
+        group.Count < MaxTogether && bytes + commit.Bytes <= MaxBytes && MayNest(group[0]) && MayNest(commit);
 
-    private static bool MayNest(EtcdCommit commit) => commit.Guards.Count <= MostOperations && commit.Operations.Count <= MostOperations;
+    private static bool MayNest(EtcdCommit commit) => commit.Guards.Count <= MaxOperations && commit.Operations.Count <= MaxOperations;
 
     private async Task SendAsync(List<EtcdCommit> group)
     {

@@ -14,7 +14,7 @@ internal sealed class EtcdImport(EtcdClient client, string prefix)
     /// <summary>Two thirds of what etcd takes in one request by default (--max-request-bytes), and all the operations
     /// (--max-txn-ops).</summary>
     internal const int RequestBytes = 1 << 20, RequestOperations = 128;
-    private const int MostAttempts = 10;
+    private const int MaxAttempts = 10;
     private static readonly TimeSpan LongCall = TimeSpan.FromSeconds(20);
     private readonly ByteString _identityKey = ByteString.CopyFromUtf8(prefix + EtcdStore.IdentityKey);
 
@@ -115,7 +115,7 @@ internal sealed class EtcdImport(EtcdClient client, string prefix)
             Success = { operations },
         };
         // An unknown result is no matter here: the same done again is the same.
-        for (var attempt = 0; attempt < MostAttempts; attempt++)
+        for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
             if (await client.WriteAsync(EtcdMethods.Txn, request, TxnResponse.Parser, cancel, LongCall) is { } answer)
                 return answer.Succeeded;

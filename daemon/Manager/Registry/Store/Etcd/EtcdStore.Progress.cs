@@ -11,7 +11,7 @@ namespace OverlayNet.Daemon.Registry.Store.Etcd;
 /// </summary>
 public sealed partial class EtcdStore
 {
-    private const int MostMarks = 5;
+    private const int MaxMarks = 5;
 
     /// <summary>The registry's own events are on their way in most cases.</summary>
     private static readonly TimeSpan MarkAfter = TimeSpan.FromMilliseconds(20), MarkAgainAfter = TimeSpan.FromSeconds(1);
@@ -36,7 +36,7 @@ public sealed partial class EtcdStore
         try
         {
             await Task.Delay(MarkAfter);
-            for (var i = 0; i < MostMarks && Volatile.Read(ref _seen) < Volatile.Read(ref _awaited); i++)
+            for (var i = 0; i < MaxMarks && Volatile.Read(ref _seen) < Volatile.Read(ref _awaited); i++)
             {
                 var mark = new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = _markKey } } } };
                 await _client.WriteAsync(EtcdMethods.Txn, mark, TxnResponse.Parser, CancellationToken.None);

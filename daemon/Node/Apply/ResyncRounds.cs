@@ -1,14 +1,14 @@
 namespace OverlayNet.Daemon.Apply;
 
 /// <summary>
-/// Which networks a periodic comparison looks at. Few networks are all compared each time; many take turns, so that each has its turn
-/// within <see cref="Turns"/> intervals. Turns are left out while comparisons would take more than a twentieth of a core.
+/// Which networks a periodic resync looks at. Few networks are all compared each time; many take turns, so that each has its turn
+/// within <see cref="Turns"/> intervals. Turns are left out while resyncs would take more than a twentieth of a core.
 /// </summary>
-internal sealed class ComparisonRounds(TimeProvider time)
+internal sealed class ResyncRounds(TimeProvider time)
 {
     /// <summary>45 s at the usual interval.</summary>
     public const int Turns = 15;
-    private const int LeastSlice = 4, RestPerWork = 20;
+    private const int MinSlice = 4, RestPerWork = 20;
     private readonly Queue<string> _waiting = [];
     private (long Since, TimeSpan Length) _rest;
     private long _revision;
@@ -24,7 +24,7 @@ internal sealed class ComparisonRounds(TimeProvider time)
         {
             foreach (var network in networks)
                 _waiting.Enqueue(network);
-            (_revision, _slice) = (revision, Math.Max(LeastSlice, (_waiting.Count + Turns - 1) / Turns));
+            (_revision, _slice) = (revision, Math.Max(MinSlice, (_waiting.Count + Turns - 1) / Turns));
         }
         var turn = new List<string>();
         while (turn.Count < _slice && _waiting.TryDequeue(out var network))

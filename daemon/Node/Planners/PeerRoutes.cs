@@ -7,16 +7,16 @@ using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Planners;
 
-/// <summary>What a node has found out about its ways to other data centres.</summary>
-/// <param name="Chosen">By the ids of peer and node: the way's number, 0 for direct; null: none answers. Absent: not tried yet.</param>
+/// <summary>What a node has found out about its routes to other data centres.</summary>
+/// <param name="Chosen">By the ids of peer and node: the route's number, 0 for direct; null: none answers. Absent: not tried yet.</param>
 /// <param name="ByDistance">Names of peers, the nearest first.</param>
-public sealed record PeerWays(ImmutableDictionary<(string Peer, string Node), ushort?> Chosen, ImmutableList<string> ByDistance)
+public sealed record PeerRoutes(ImmutableDictionary<(string Peer, string Node), ushort?> Chosen, ImmutableList<string> ByDistance)
     : IPeerRoutes
 {
-    public static PeerWays Untried { get; } = new(ImmutableDictionary<(string, string), ushort?>.Empty, []);
+    public static PeerRoutes Untried { get; } = new(ImmutableDictionary<(string, string), ushort?>.Empty, []);
 
     /// <summary>Of a node that cannot encrypt.</summary>
-    public static PeerWays WithoutTunnel { get; } = Untried with { HasTunnel = false };
+    public static PeerRoutes WithoutTunnel { get; } = Untried with { HasTunnel = false };
 
     public bool HasTunnel { get; private init; } = true;
 
@@ -34,7 +34,7 @@ public sealed record PeerWays(ImmutableDictionary<(string Peer, string Node), us
 
     public uint DistanceTo(string peer) => (uint)ByDistance.IndexOf(peer);
 
-    public static string Word(ushort? way) => way switch { null => "none", 0 => "direct", _ => "gateway" };
+    public static string Word(ushort? route) => route switch { null => "none", 0 => "direct", _ => "gateway" };
 
     /// <summary>The peers for which a node exports, imports or forwards, in a stable order.</summary>
     public static List<Peer> PeersOf(Snapshot snapshot, string nodeId) =>
