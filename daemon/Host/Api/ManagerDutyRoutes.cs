@@ -3,7 +3,6 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
-using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
 using static OverlayNet.Contracts.ManagersJson;
 

@@ -5,7 +5,6 @@ using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
-using OverlayNet.Daemon.Sync;
 
 namespace OverlayNet.Daemon.Api;
 

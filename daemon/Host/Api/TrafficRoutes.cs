@@ -2,7 +2,6 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Http;
-using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using static OverlayNet.Contracts.OverlayNetJson;

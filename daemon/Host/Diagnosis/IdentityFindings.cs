@@ -1,6 +1,5 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
-using OverlayNet.Daemon.Machine;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Diagnosis;

@@ -1,7 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Discovery;
-using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;

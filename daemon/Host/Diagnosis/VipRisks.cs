@@ -1,5 +1,4 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Diagnosis;

@@ -1,7 +1,6 @@
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Managers;
-using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;

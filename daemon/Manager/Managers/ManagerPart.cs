@@ -8,7 +8,6 @@ using OverlayNet.Daemon.Federation;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
-using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
-using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;

@@ -3,7 +3,6 @@ using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
-using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Telemetry;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;

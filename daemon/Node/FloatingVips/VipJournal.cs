@@ -1,6 +1,5 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;

@@ -12,7 +12,7 @@ public sealed class DowngradeTests
 {
     private const string WhatToDo =
         """
-        That release does not know these. Add the capability to NewCapabilities.All (daemon/Registry/Rules/NewCapabilities.cs): its name, how its use is
+        That release does not know these. Add the capability to NewCapabilities.All (daemon/State/Rules/NewCapabilities.cs): its name, how its use is
         found in the registry's objects, and how its use is ended. A field that an older daemon may ignore without doing anything wrong goes to Harmless there.
         """;
 

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Diagnosis.Probing;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
@@ -9,7 +8,7 @@ using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 
-/// <summary><c>overlaynet probe-agent</c>: this node's part in another node's probe (daemon/RemoteDiagnosis/ProbeAgents.cs).</summary>
+/// <summary><c>overlaynet probe-agent</c>: this node's part in another node's probe (daemon/Host/RemoteDiagnosis/ProbeAgents.cs).</summary>
 internal static class ProbeAgentCommand
 {
     public static Command Create(Shell shell)

@@ -9,7 +9,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// </summary>
 internal static class NameChecks
 {
-    // As the daemon labels endpoints of Docker's containers (daemon/Registry/RuntimeLabels.cs).
+    // As the daemon labels endpoints of Docker's containers (daemon/State/Snapshots/RuntimeLabels.cs).
     private const string DockerContainer = "overlaynet.docker.container";
     private const int AtOnce = 32, Max = 512, ShortId = 12;
 

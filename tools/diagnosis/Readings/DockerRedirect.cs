@@ -13,7 +13,7 @@ internal static class DockerRedirect
     public const string Remedy = "start overlaynetd, which installs the redirect within seconds; if it is running, see the 'dns' row " +
         "of 'overlaynet status', and check that no program in the container flushes the nftables ruleset";
 
-    // As the daemon labels endpoints of Docker's containers (daemon/Registry/RuntimeLabels.cs).
+    // As the daemon labels endpoints of Docker's containers (daemon/State/Snapshots/RuntimeLabels.cs).
     private const string DockerEndpoint = "overlaynet.docker.endpoint";
 
     /// <returns>What is missing. Null: nothing, or this is not a running Docker container.</returns>

@@ -1,5 +1,4 @@
 using System.Globalization;
-using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;

@@ -1,6 +1,5 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Discovery;
-using OverlayNet.Daemon.Sync;
 
 namespace OverlayNet.UnitTests.Daemon.Sync;
 
