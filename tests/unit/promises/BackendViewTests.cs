@@ -30,7 +30,7 @@ public sealed class BackendViewTests
         var readers = ProgramAssemblies.All.SelectMany(assembly => assembly.GetTypes())
             .Where(ReadsRawField).Select(Outermost).Distinct().ToList();
 
-        Assert.Contains(typeof(HealthRegistry), readers);
+        Assert.Contains(typeof(HealthChange), readers);
         // It prepares a write: it resolves the host names of external backends.
         Assert.Equal(["BackendNames"],
             readers.Where(type => type.Namespace != typeof(Snapshot).Namespace
