@@ -17,7 +17,8 @@ public sealed class BridgeLimitTests
         using var crowd = BackgroundProcess.InHost("sh", "-c",
             "for i in $(seq 1017); do setpriv --pdeathsig KILL unshare --net sleep 1800 & echo $!; done; echo started; wait")
             .Says("started");
-        Parallel.ForEach(crowd.Output.Split('\n').Take(1017), new ParallelOptions { MaxDegreeOfParallelism = 16 }, pid =>
+        var pids = crowd.Output.Split('\n')[..1017];
+        Parallel.ForEach(pids, new ParallelOptions { MaxDegreeOfParallelism = 16 }, pid =>
             Commands.Run("curl", "-sS", "--fail-with-body", "--unix-socket", node.Socket, "http://node/v1/attach", "-d",
                 $$"""{"network":"app","netns":"/proc/{{pid}}/ns/net"}""").Succeeded());
         var late = cluster.AddContainer("late", node);
@@ -26,9 +27,28 @@ public sealed class BridgeLimitTests
 
         Assert.Equal(2, refused.Code);
         Assert.Contains("1019 containers on the network, which is the port limit of a Linux bridge", refused.Error);
-        Assert.Equal("1023", Sh(node.NetworkNamespace("app"), "ip -o link show master br0 | wc -l"));
+        Assert.Equal(1023, BridgePorts(node));
         node.Cli("detach", spare.EndpointId);
         late.Attach("app");
         Assert.StartsWith("web1 ", Assert.Single(late.Ask("http://web/", 1)));
+        EndGradually(node, pids);
+    }
+
+    private static int BridgePorts(ClusterNode node) =>
+        int.Parse(Sh(node.NetworkNamespace("app"), "ip -br link show master br0 | wc -l"));
+
+    /// <summary>
+    /// The kernel removes all ended namespaces in one go, under a lock that every change of a link, address or route needs. For a thousand,
+    /// that stalls the other tests for longer than a VRRP takeover takes.
+    /// </summary>
+    private static void EndGradually(ClusterNode node, string[] pids)
+    {
+        node.Stop();
+        foreach (var some in pids.Chunk(25))
+        {
+            var left = BridgePorts(node) - some.Length;
+            Commands.Run("kill", some).Succeeded();
+            Wait.Until("their links are gone", () => BridgePorts(node) <= left);
+        }
     }
 }
