@@ -5,10 +5,11 @@ namespace OverlayNet.ClusterTests.Diagnosis;
 
 /// <summary>
 /// Faults put into a real cluster, each of which <c>overlaynet doctor</c> names with the right object and a remedy, and does not
-/// name any more when it is gone; and a healthy cluster, in which it finds nothing.
+/// name any more when it is gone; and a healthy cluster, in which it finds nothing. It has its own cluster, to run beside the other
+/// diagnosis tests.
 /// </summary>
-[Collection(GalleryClusterTests.Name)]
-public sealed class FaultGalleryTests(GalleryCluster world)
+[Collection(Alone.Name)]
+public sealed class FaultGalleryTests(GalleryCluster world) : IClassFixture<GalleryCluster>
 {
     // Silence takes its time to be noticed, and the machine may be busy.
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(45);
