@@ -4,8 +4,8 @@ using OverlayNet.TestHarness;
 namespace OverlayNet.ClusterTests.Diagnosis;
 
 /// <summary>Faults that no simulation of the rules finds. One run of <c>doctor</c> has to name the node, the hook and the cause.</summary>
-[Collection(GalleryClusterTests.Name)]
-public sealed class KernelEvidenceTests(GalleryCluster world)
+[Collection(Alone.Name)]
+public sealed class KernelEvidenceTests(GalleryCluster world) : IClassFixture<GalleryCluster>
 {
     private const string Esp = "proto udp dport 4789";
 
