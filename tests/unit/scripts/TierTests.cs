@@ -29,7 +29,7 @@ public sealed class TierTests : IDisposable
     [InlineData("all", "test", true, "unit guest runtimes cluster --strict all")]
     [InlineData("unit", "unit", true, "unit --strict all unit")]
     [InlineData("quick unit/dns", "unit", false, "unit --runtime quick unit/dns")]
-    [InlineData("quick NameTests", "default-tier", false, "cluster --runtime quick NameTests")]
+    [InlineData("quick NameTests", "test", false, "cluster --runtime quick NameTests")]
     public void A_mode_has_its_packages_lint_projects_and_programs(string command, string packages, bool lints, string runnerArguments)
     {
         _tree.Run("tools/test", Words(command)).Succeeded();
