@@ -126,8 +126,8 @@ internal sealed class NodeView : IDisposable
         }
     }
 
-    /// <summary>By a signal or a debugger.</summary>
-    public static bool IsStopped(int pid) => ProcessTable.StatusOf(pid, "State") is ['T' or 't', ..];
+    /// <summary>By a signal. A process under strace is in another state for moments, and keeps working.</summary>
+    public static bool IsStopped(int pid) => ProcessTable.StatusOf(pid, "State") is ['T', ..];
 
     public void Dispose() => Host.Dispose();
 
