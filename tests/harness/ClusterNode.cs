@@ -136,6 +136,18 @@ public sealed class ClusterNode
         }
     }
 
+    /// <summary>
+    /// Reads the registry, and returns when this node has applied what the answer shows. Use this before sending traffic: a node knows a
+    /// change a moment before its kernel has it.
+    /// </summary>
+    public JsonNode GetApplied(string path)
+    {
+        using var api = new NodeApi(this, ApiTimeout);
+        var (body, revision) = api.Get(path);
+        Wait.Until($"{Name} has applied revision {revision}", () => (long)Status()["appliedRevision"]! >= revision);
+        return body;
+    }
+
     public JsonNode Status() => Get("/v1/status");
 
     /// <summary>Everything of this node and its networks that a restart must not change. Counters and timers are left out.</summary>

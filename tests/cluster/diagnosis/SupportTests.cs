@@ -75,7 +75,7 @@ public sealed class SupportTests(GalleryCluster world) : IDisposable
     public void Top_counts_traffic_and_flows()
     {
         var client = world.Clients[0];
-        var steady = client.AskSteadily($"http://{world.Vip}/");
+        using var steady = client.AskSteadily($"http://{world.Vip}/");
         JsonNode report;
         try
         {

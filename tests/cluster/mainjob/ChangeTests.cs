@@ -66,7 +66,7 @@ public sealed class ChangeTests(WebCluster web)
     public void A_drained_endpoint_gets_no_new_connection_and_no_request_fails()
     {
         var manager = web.Cluster.Nodes[0];
-        var steady = web.Clients[1].AskSteadily("http://web/");
+        using var steady = web.Clients[1].AskSteadily("http://web/");
         try
         {
             manager.Cli("endpoint", "drain", "--detach", "web2");
@@ -155,7 +155,7 @@ public sealed class ChangeTests(WebCluster web)
         return string.Join('\n', fdb.Concat(neighbours).Select(line => line.Trim()).Order(StringComparer.Ordinal));
     }
 
-    private static JsonArray Backends(ClusterNode node) => node.Get("/v1/services/web/backends").AsArray();
+    private static JsonArray Backends(ClusterNode node) => node.GetApplied("/v1/services/web/backends").AsArray();
 
     private static bool Has(ClusterNode node, string endpoint) =>
         Backends(node).Any(backend => (string?)backend!["endpoint"] == endpoint && (double)backend["share"]! > 0);

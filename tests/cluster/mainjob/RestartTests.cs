@@ -18,8 +18,8 @@ public sealed class RestartTests(WebCluster web)
         var client = web.Clients[index];
         Settle();
         var before = web.Cluster.Nodes.Select(n => n.KernelDump()).ToList();
-        var steady = client.AskSteadily("http://web/");
-        var far = web.Clients[(index + 1) % 3].AskSteadily("http://web/");
+        using var steady = client.AskSteadily("http://web/");
+        using var far = web.Clients[(index + 1) % 3].AskSteadily("http://web/");
 
         if (kill)
             node.Kill();

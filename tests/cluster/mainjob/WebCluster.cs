@@ -35,7 +35,7 @@ public sealed class WebCluster : IDisposable
             (Dns, Dns6) = ((string)network["gateway4"]!, (string)network["gateway6"]!);
             foreach (var node in Cluster.Nodes)
                 Wait.Until($"{node.Name} has all " +
-                    $"backends", () => node.Get("/v1/services/web/backends").AsArray()
+                    $"backends", () => node.GetApplied("/v1/services/web/backends").AsArray()
                         .Count(backend => (double)backend!["share"]! > 0) == Backends.Count);
         }
         catch
