@@ -13,6 +13,10 @@ public static class ProcessTable
         .Select(path => int.TryParse(Path.GetFileName(path), NumberStyles.None, CultureInfo.InvariantCulture, out var pid) ? pid : 0)
         .Where(pid => pid > 0);
 
+    /// <summary>The ID that was given out last; 0: /proc does not say.</summary>
+    public static int LastId() =>
+        int.TryParse(Try(() => File.ReadAllText("/proc/loadavg"))?.Split(' ')[^1], CultureInfo.InvariantCulture, out var pid) ? pid : 0;
+
     /// <summary>Every process, with the content of one of its files in /proc, such as <c>cmdline</c>.</summary>
     public static IEnumerable<(int Pid, string Content)> All(string file)
     {

@@ -1,4 +1,3 @@
-using System.Globalization;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Machine;
@@ -27,8 +26,8 @@ internal sealed class NslookupProcesses
 
     private int[] NewestProcesses()
     {
-        // The last field is the process ID that was given out last. IDs wrap around.
-        var last = int.Parse(File.ReadAllText("/proc/loadavg").Split(' ')[^1], CultureInfo.InvariantCulture);
+        // IDs wrap around.
+        var last = ProcessTable.LastId();
         return (_newest = _newest is { } known && known.Last == last
             ? known
             : new Newest(last, [.. ProcessTable.Ids().OrderBy(pid => unchecked((uint)(last - pid))).Take(MaxProcesses)])).Ids;
