@@ -22,7 +22,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
     private readonly ClientQuota _waiting = new(options.ForwardsInFlight * WaitingPerQuestion,
         options.ForwardsPerClient * WaitingPerQuestion);
     private long _cacheHits;
-    private TaskCompletionSource _namesChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ChangeSignal _namesChanged = new();
 
     /// <summary>Queries that wait for an answer from outside.</summary>
     public int InFlight => _waiting.Taken;
@@ -33,8 +33,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
     public long CacheHits => Interlocked.Read(ref _cacheHits);
 
     /// <summary>Makes waiting queries look at the cluster's names again.</summary>
-    public void NamesChanged() =>
-        Interlocked.Exchange(ref _namesChanged, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+    public void NamesChanged() => _namesChanged.Set();
 
     public unsafe int TryAnswerFromCache(QueryProcessor processor, byte* packet, in ClientAddress client, long now)
     {
@@ -114,7 +113,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
         }
 
         Task<ForwardResult>? asking = null;
-        while (Volatile.Read(ref _namesChanged).Task is var changed && Parse(packet, tcp, client, view, out _) is { } query)
+        while (_namesChanged.Next is var changed && Parse(packet, tcp, client, view, out _) is { } query)
         {
             asking ??= forwarder.ResolveAsync(query, client);
             // A client that waits for a new service must not also wait for a slow upstream.
@@ -131,7 +130,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
         Task changed;
         do
         {
-            changed = Volatile.Read(ref _namesChanged).Task;
+            changed = _namesChanged.Next;
             Parse(packet, tcp, client, view, out var withheld);
             if (withheld != WithheldAnswer.OwnName)
                 return;

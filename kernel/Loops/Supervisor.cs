@@ -9,8 +9,8 @@ namespace OverlayNet.Kernel.Loops;
 /// </summary>
 public static class Supervisor
 {
-    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(100),
-        LastPause = TimeSpan.FromSeconds(5), Nap = TimeSpan.FromMilliseconds(20);
+    private static readonly Backoff Restart = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(5));
+    private static readonly TimeSpan Nap = TimeSpan.FromMilliseconds(20);
     private static readonly ConcurrentDictionary<string, LoopRecord> Records = new(StringComparer.Ordinal);
 
     /// <summary>Called for every failure, on the thread that it happened on: the place for a log.</summary>
@@ -20,7 +20,7 @@ public static class Supervisor
     public static IReadOnlyList<LoopStatus> Loops =>
         [.. Records.Values.Select(record => record.Status).OrderBy(status => status.Name, StringComparer.Ordinal)];
 
-    /// <summary>Runs a loop on the thread pool until it is told to stop.</summary>
+    /// <summary>Runs the body of a <see cref="Loop"/> on the thread pool until it is told to stop.</summary>
     /// <returns>Completes when the loop has stopped; never fails.</returns>
     public static Task LoopAsync(string name, Func<CancellationToken, Task> body, CancellationToken stop, TimeProvider? time = null) =>
         RunAsync(name, "", body, isJob: false, time ?? TimeProvider.System, stop);
@@ -154,10 +154,9 @@ public static class Supervisor
     }
 
     /// <summary>Twice as long each time, but for a loop that has run well meanwhile.</summary>
-    private static TimeSpan NextPause(TimeSpan pause, TimeSpan ran) =>
-        pause == TimeSpan.Zero || ran > LastPause ? FirstPause : TimeSpan.FromTicks(Math.Min(pause.Ticks * 2, LastPause.Ticks));
+    private static TimeSpan NextPause(TimeSpan pause, TimeSpan ran) => ran > Restart.Max ? Restart.Min : Restart.After(pause);
 
-    private static InvalidOperationException EndedByItself() => new("the background task ended unexpectedly");
+    internal static InvalidOperationException EndedByItself() => new("the background task ended unexpectedly");
 
     private static LoopRecord Of(string name) => Records.GetOrAdd(name, static key => new LoopRecord(key));
 

@@ -70,12 +70,10 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
 
     /// <param name="isConnected">Whether the node follows a manager that has a majority.</param>
     /// <param name="isSilent">On a manager, whether a node has stopped sending heartbeats.</param>
-    public async Task RunAsync(Func<bool> isConnected, Func<Node, bool> isSilent, CancellationToken stop)
+    public Loop Watch(NodeProbe probe, Func<bool> isConnected, Func<Node, bool> isSilent)
     {
-        using var probe = new NodeProbe(identity);
-        using var timer = new PeriodicTimer(Period, time);
         var probedAt = time.GetTimestamp();
-        while (await timer.TickAsync(stop))
+        return Loop.Every("finding managers", Period, async stop =>
         {
             var connected = isConnected();
             if (connected)
@@ -90,7 +88,7 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
                 await ProbeAsync(probe, await TargetsAsync(connected, isSilent, stop), stop);
                 probedAt = time.GetTimestamp();
             }
-        }
+        });
     }
 
     private static IEnumerable<Uri> AddressesOf(IEnumerable<Node> nodes) => nodes.Select(node => HostPort.Of(node).ToUri());

@@ -34,16 +34,11 @@ internal sealed class ServiceManager : IDisposable
     /// is starved stops it, too.
     /// </summary>
     public Task WatchAsync(Func<bool> alive, TimeProvider time, CancellationToken cancellation) =>
-        WatchdogInterval is not { } interval ? Task.CompletedTask : Supervisor.LoopAsync("watchdog", async stop =>
+        WatchdogInterval is not { } interval ? Task.CompletedTask : new Loop("watchdog", interval, () =>
         {
-            using var timer = new PeriodicTimer(interval, time);
-            do
-            {
-                if (alive())
-                    Send("WATCHDOG=1");
-            }
-            while (await timer.WaitForNextTickAsync(stop));
-        }, cancellation, time);
+            if (alive())
+                Send("WATCHDOG=1");
+        }).RunAsync(time, cancellation);
 
     public void Dispose() => _socket?.Dispose();
 

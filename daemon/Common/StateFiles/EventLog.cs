@@ -36,7 +36,7 @@ public sealed class EventLog : IDisposable
     private readonly Thread _writer;
     private volatile bool _stopping;
     private FileStream _file;
-    private TaskCompletionSource _appended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ChangeSignal _appended = new();
     private long _sequence;
 
     // Refusals that the current file has, and those that were meant for it, whether queued, written or over the quota.
@@ -93,6 +93,9 @@ public sealed class EventLog : IDisposable
         return (isOverQuota ? _overflow!.Value : this).Enqueue(recorded);
     }
 
+    /// <summary><see cref="Append"/>, for code that only writes events.</summary>
+    public EventLogger Logger => (kind, action, name, message, revision) => Append(kind, action, name, message, revision);
+
     private ClusterEvent Enqueue(ClusterEvent unnumbered)
     {
         lock (_lock)
@@ -102,8 +105,7 @@ public sealed class EventLog : IDisposable
             if (_waiting.Count > MaxWaiting)
                 _waiting.Dequeue();
             _wake.Set();
-            Interlocked.Exchange(ref _appended, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))
-                .TrySetResult();
+            _appended.Set();
             return recorded;
         }
     }
@@ -129,7 +131,7 @@ public sealed class EventLog : IDisposable
     {
         while (true)
         {
-            var appended = Volatile.Read(ref _appended).Task;
+            var appended = _appended.Next;
             foreach (var recorded in Since(sequence))
             {
                 sequence = recorded.Sequence;

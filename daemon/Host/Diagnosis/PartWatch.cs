@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -12,14 +13,11 @@ internal sealed class PartWatch(Func<IReadOnlyList<PartStatus>> read, Action<IRe
 
     private List<string> _failed = [];
 
-    public async Task RunAsync(TimeProvider time, CancellationToken stop)
+    public Loop Loop => new("part watch", () =>
     {
-        while (true)
-        {
-            Sample();
-            await Task.Delay(_failed.Count > 0 ? PeriodWhileFailed : Period, time, stop);
-        }
-    }
+        Sample();
+        return _failed.Count > 0 ? PeriodWhileFailed : Period;
+    });
 
     /// <remarks>The part "agent" is the connection to the managers, who see that for themselves.</remarks>
     internal void Sample()

@@ -6,6 +6,7 @@ using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Hosting;
 
@@ -18,7 +19,7 @@ internal sealed partial class CertificateKeeper(
     private static readonly TimeSpan Retry = TimeSpan.FromSeconds(1), RebuildTime = TimeSpan.FromMinutes(2);
 
     private HeartbeatResponse? _answer;
-    private TaskCompletionSource _trustChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ChangeSignal _trustChanged = new();
 
     // The CAs that a join replaced. This manager's own, rolled-back store keeps announcing them until it is rebuilt.
     private (string? Trust, long At) _replaced;
@@ -35,7 +36,7 @@ internal sealed partial class CertificateKeeper(
     {
         var before = Interlocked.Exchange(ref _answer, answer);
         if (before?.Trust != answer.Trust || before?.Issuer != answer.Issuer)
-            Interlocked.Exchange(ref _trustChanged, new(TaskCreationOptions.RunContinuationsAsynchronously)).TrySetResult();
+            _trustChanged.Set();
     }
 
     /// <summary>Takes the identity that joining again gave. The caller holds the gate.</summary>
@@ -49,28 +50,26 @@ internal sealed partial class CertificateKeeper(
     }
 
     /// <param name="isConnected">Whether the node follows a manager that has a majority.</param>
-    public async Task RunAsync(Func<bool> isConnected, CancellationToken stop)
+    public Loop Watch(Func<bool> isConnected) =>
+        new("identity", stop => CheckAsync(isConnected, stop)) { WakeOn = () => [_trustChanged.Next] };
+
+    private async Task<TimeSpan> CheckAsync(Func<bool> isConnected, CancellationToken stop)
     {
-        while (!stop.IsCancellationRequested)
+        await gate.WaitAsync(stop);
+        try
         {
-            var trustChanged = Volatile.Read(ref _trustChanged).Task;
-            var pause = TimeSpan.FromSeconds(Math.Clamp(CertificateAuthority.LifeOf(Identity.Certificate).TotalSeconds / 30, 0.5, 60));
-            await gate.WaitAsync(stop);
-            try
-            {
-                await UpdateAsync(isConnected, stop);
-            }
-            catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or CryptographicException
-                or InvalidDataException || (e is OperationCanceledException && !stop.IsCancellationRequested))
-            {
-                Log.Failed(logger, e.Reason());
-                pause = Retry;
-            }
-            finally
-            {
-                gate.Release();
-            }
-            await Task.WhenAny(trustChanged, Task.Delay(pause, agent.Time, stop));
+            await UpdateAsync(isConnected, stop);
+            return TimeSpan.FromSeconds(Math.Clamp(CertificateAuthority.LifeOf(Identity.Certificate).TotalSeconds / 30, 0.5, 60));
+        }
+        catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or CryptographicException
+            or InvalidDataException || (e is OperationCanceledException && !stop.IsCancellationRequested))
+        {
+            Log.Failed(logger, e.Reason());
+            return Retry;
+        }
+        finally
+        {
+            gate.Release();
         }
     }
 

@@ -5,7 +5,6 @@ using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
-using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Hosting;
@@ -32,7 +31,7 @@ internal sealed partial class Member
         // A manager that has the registry to itself cannot reach it at an address that is gone; nor is there anybody to ask.
         var isAlone = _manager?.Store is { Switch: not null, Etcd: null, IsExternal: false };
         if (isAlone && here.Address is { } address && !address.Equals(self.Address))
-            self = (await Registry!.Nodes.RegisterAsync(self with { Address = address }, self.Name, _stop.Token)).Value;
+            self = (await Registry!.Nodes.RegisterAsync(self with { Address = address }, self.Name, _loops.Stopping)).Value;
         self = self with { LocalAddress = self.Address.Equals(here.Address) ? here.LocalAddress : membership.LocalAddress };
         var isRegistered = self.Name == membership.NodeName && self.Address.Equals(membership.Address);
         if (isRegistered && self.HostAddress.Equals(membership.HostAddress))
@@ -44,7 +43,7 @@ internal sealed partial class Member
     /// <summary>Takes the name and the address that the registry has for this node by now.</summary>
     private async Task MoveAsync(Node self)
     {
-        await _identityGate.WaitAsync(_stop.Token);
+        await _identityGate.WaitAsync(_loops.Stopping);
         var before = _identity.Current.Membership;
         try
         {
@@ -74,7 +73,7 @@ internal sealed partial class Member
     {
         var identity = _identity.Current;
         var address = new HostPort(identity.Membership.Address.ToString(), _options.ApiPort).ToUri();
-        return !HasAddress() && await ClusterTls.MemberAtAsync(address, identity, _stop.Token) == identity.Membership.NodeId;
+        return !HasAddress() && await ClusterTls.MemberAtAsync(address, identity, _loops.Stopping) == identity.Membership.NodeId;
     }
 
     private bool HasAddress() => RouteAddresses.HostHas(_identity.Current.Membership.HostAddress);

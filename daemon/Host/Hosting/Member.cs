@@ -44,15 +44,12 @@ internal sealed partial class Member : IAsyncDisposable
     private readonly ManagerDirectory _directory;
     private readonly RepeatFilter _refusals;
     private readonly ManagerApiServices _copy;
-    private readonly CancellationTokenSource _stop = new();
+    private readonly NodeProbe _nodeProbe;
+    private readonly LoopGroup _loops;
     private WebApplication? _remote;
     private string? _notListening;
     private long _listenedAt;
     private ManagerPart? _manager;
-    private Task _consulLoops = Task.CompletedTask;
-    private Task _followRole = Task.CompletedTask;
-    private Task _keepIdentity = Task.CompletedTask;
-    private Task _findManagers = Task.CompletedTask;
     private readonly SemaphoreSlim _identityGate = new(1, 1);
     private readonly CertificateKeeper _certificates;
 
@@ -66,6 +63,8 @@ internal sealed partial class Member : IAsyncDisposable
         _http = new HttpClient(ClusterTls.CreateHandler(() => _identity.Current)) { Timeout = Timeout.InfiniteTimeSpan };
         _nodeHttp = new HttpClient(ClusterTls.CreatePeerHandler(_identity)) { Timeout = Timeout.InfiniteTimeSpan };
         _refusals = new RepeatFilter(time);
+        _nodeProbe = new NodeProbe(_identity);
+        _loops = new LoopGroup(time);
         _captures = new CaptureStream(options.Socket, options.State);
         _host = new HostExamination(options.Socket, options.State, time);
         _probes = new ProbeAgents(options.Socket, options.State, time);
@@ -145,7 +144,7 @@ internal sealed partial class Member : IAsyncDisposable
             else
                 await member.StartListenerAsync();
             member.LookAtHost();
-            member._consulLoops = member.Consul.Start(member._stop.Token);
+            member.Consul.Start(member._loops);
             member.Agent.Start();
             member.Podman = new PodmanFollower(options.PodmanSocket, member.Agent, time, loggers.CreateLogger<PodmanFollower>());
             member.Agent.Attachments.AwaitsRuntime = () => member.Podman.IsAvailable;
@@ -153,12 +152,11 @@ internal sealed partial class Member : IAsyncDisposable
             member.Docker = options.DockerPluginSocket is null
                 ? null
                 : DockerRuntime.Start(options, member.Agent, member.NodeHttp, time, loggers);
-            member._followRole = Supervisor.LoopAsync("role", _ => member.FollowRoleAsync(), member._stop.Token, time);
-            member._keepIdentity = Supervisor.LoopAsync(
-                "identity", stop => member._certificates.RunAsync(() => member.IsConnected, stop), member._stop.Token, time);
-            member._findManagers = Supervisor.LoopAsync("finding managers", stop => member._directory.RunAsync(
-                () => member.IsConnected, node => member.Registry?.Heartbeats.Silence(node.Id) > ManagerPeers.Fresh, stop),
-                member._stop.Token, time);
+            member._loops.Start(
+                new Loop("role", member.FollowRoleAsync) { WakeOn = () => [member.Agent.Follower.Changed] },
+                member._certificates.Watch(() => member.IsConnected),
+                member._directory.Watch(member._nodeProbe, () => member.IsConnected,
+                    node => member.Registry?.Heartbeats.Silence(node.Id) > ManagerPeers.Fresh));
             return member;
         }
         catch
@@ -228,11 +226,8 @@ internal sealed partial class Member : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync();
-        await _followRole.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _keepIdentity.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _findManagers.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _consulLoops.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _loops.DisposeAsync();
+        _nodeProbe.Dispose();
         if (Docker is not null)
             await Docker.DisposeAsync();
         if (Podman is not null)
@@ -244,7 +239,6 @@ internal sealed partial class Member : IAsyncDisposable
         if (_manager is not null)
             await _manager.DisposeAsync();
         _identity.Dispose();
-        _stop.Dispose();
     }
 
     private Uri? Own() =>
@@ -317,50 +311,43 @@ internal sealed partial class Member : IAsyncDisposable
 
     /// <summary>The registry decides what this node is: promoted, it gets a certificate and a place in the store; demoted, it gives both
     /// up.</summary>
-    private async Task FollowRoleAsync()
+    private async Task<TimeSpan> FollowRoleAsync(CancellationToken stop)
     {
-        while (!_stop.IsCancellationRequested)
+        try
         {
-            var changed = Agent.Follower.Changed;
-            try
-            {
-                // A copy of this node's machine takes no part in the node's floating VIPs.
-                if (Agent.Registry.Session is { IsCopy: true })
-                    Agent.ReleaseVips();
-                await FollowPlaceAsync();
-                var membership = _identity.Current.Membership;
-                if (IsRemovedManager)
-                    await EndRemovedManagerAsync();
-                // What an earlier run had on disk may be from before the last change of the role.
-                else if (Agent.Follower.SinceContact is not null && !Agent.Follower.Stale && !Agent.Heartbeat.IsNodeRemoved
-                    && Agent.Follower.Current.Nodes.TryGetValue(membership.NodeId, out var self) && self.Role != membership.Role)
-                    await TakeRoleAsync(self.Role);
-                else if (_remote is null && _time.GetElapsedTime(_listenedAt) >= ListenRetry)
-                    await StartListenerAsync();
-                await changed.WaitAsync(Look, _time, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
-            catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or CryptographicException)
-            {
-                Log.RoleNotTaken(_loggers.CreateLogger<Member>(), e.Reason());
-                await Task.Delay(RoleRetry, _time, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
+            // A copy of this node's machine takes no part in the node's floating VIPs.
+            if (Agent.Registry.Session is { IsCopy: true })
+                Agent.ReleaseVips();
+            await FollowPlaceAsync();
+            var membership = _identity.Current.Membership;
+            if (IsRemovedManager)
+                await EndRemovedManagerAsync();
+            // What an earlier run had on disk may be from before the last change of the role.
+            else if (Agent.Follower.SinceContact is not null && !Agent.Follower.Stale && !Agent.Heartbeat.IsNodeRemoved
+                && Agent.Follower.Current.Nodes.TryGetValue(membership.NodeId, out var self) && self.Role != membership.Role)
+                await TakeRoleAsync(self.Role);
+            else if (_remote is null && _time.GetElapsedTime(_listenedAt) >= ListenRetry)
+                await StartListenerAsync();
+            return Look;
+        }
+        catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or CryptographicException)
+        {
+            Log.RoleNotTaken(_loggers.CreateLogger<Member>(), e.Reason());
+            await Task.Delay(RoleRetry, _time, stop);
+            return TimeSpan.Zero;
         }
     }
 
     private async Task TakeRoleAsync(NodeRole role)
     {
         var membership = _identity.Current.Membership;
-        await _identityGate.WaitAsync(_stop.Token);
+        await _identityGate.WaitAsync(_loops.Stopping);
         try
         {
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             var answer = await Agent.Registry.CertificateAsync(membership.NodeId, NodeKeys.CreateRequest(key, membership.NodeName),
-                _stop.Token);
-            if (answer.Role != role || (role == NodeRole.Worker && !await TryRemoveManagerAsync("demotion", force: false, _stop.Token)))
+                _loops.Stopping);
+            if (answer.Role != role || (role == NodeRole.Worker && !await TryRemoveManagerAsync("demotion", force: false, _loops.Stopping)))
                 return;
             _identity.Replace(NodeIdentity.Replace(_options.State, membership with { Role = role }, answer.Certificate, key));
         }
@@ -385,10 +372,10 @@ internal sealed partial class Member : IAsyncDisposable
 
     private async Task EndRemovedManagerAsync()
     {
-        await _identityGate.WaitAsync(_stop.Token);
+        await _identityGate.WaitAsync(_loops.Stopping);
         try
         {
-            if (!await TryRemoveManagerAsync("removal", force: false, _stop.Token))
+            if (!await TryRemoveManagerAsync("removal", force: false, _loops.Stopping))
                 return;
             using var key = Identity.Certificate.GetECDsaPrivateKey()!;
             _identity.Replace(NodeIdentity.Replace(_options.State, Identity.Membership with { Role = NodeRole.Worker },

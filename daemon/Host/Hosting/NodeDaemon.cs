@@ -77,7 +77,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         await Listeners.ApplyAsync(_ => options);
         await _local.StartAsync();
         var watch = new PartWatch(Parts, failed => _member?.Agent.FailedParts = failed);
-        _ = Supervisor.LoopAsync("part watch", stop => watch.RunAsync(time, stop), _local.Lifetime.ApplicationStopping, time);
+        _ = watch.Loop.RunAsync(time, _local.Lifetime.ApplicationStopping);
         Log.Ready(_logger, options.Socket, Summary);
     }
 

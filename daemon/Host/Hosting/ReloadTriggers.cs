@@ -39,7 +39,7 @@ internal sealed class ReloadTriggers : IDisposable
     });
 
     public Task RunAsync(INodeControl daemon, TimeProvider time, CancellationToken cancellation) =>
-        Supervisor.LoopAsync("reload", async stop =>
+        Loop.Endless("reload", async stop =>
         {
             while (await _pending.Reader.ReadAsync(stop))
             {
@@ -52,7 +52,7 @@ internal sealed class ReloadTriggers : IDisposable
                     // The reload has logged the reason.
                 }
             }
-        }, cancellation, time);
+        }).RunAsync(time, cancellation);
 
     public void Dispose() => _registration.Dispose();
 }

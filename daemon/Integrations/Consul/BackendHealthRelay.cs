@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Consul;
 
@@ -10,15 +11,7 @@ internal sealed class BackendHealthRelay(NodeAgent agent, RegistrationStore stor
 
     private readonly Lock _lock = new();
 
-    public async Task RunAsync(CancellationToken stop)
-    {
-        while (true)
-        {
-            var changed = store.Changed;
-            ToBackends();
-            await AnyChange.WaitAsync(Period, time, stop, changed);
-        }
-    }
+    public Loop Loop => new("consul backends", Period, ToBackends) { WakeOn = () => [store.Changed] };
 
     public void ToBackends()
     {

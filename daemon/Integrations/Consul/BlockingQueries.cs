@@ -1,5 +1,6 @@
 using System.Globalization;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Consul;
 
@@ -50,7 +51,7 @@ internal sealed class BlockingQueries(TimeProvider time)
             view = next;
             if (wait - time.GetElapsedTime(begun) is not { TotalMilliseconds: >= 1 } left)
                 return (view, result);
-            await AnyChange.WaitAsync(left, time, ends.Token, changes);
+            await ChangeSignal.WaitAnyAsync(changes, left, time, ends.Token);
         }
     }
 

@@ -4,6 +4,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Consul;
 
@@ -20,11 +21,14 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
     // By ID in Consul: the versions that were found to be equal, and when a change of nothing but output was last published.
     private readonly Dictionary<string, (LocalRegistration Local, Registration Stored)> _equal = [];
     private readonly Dictionary<string, long> _outputAt = [];
+    private readonly ChangeSignal _wanted = new();
     private volatile Round _next = new();
     private volatile bool _isOffline;
 
     /// <summary>Why the last attempt failed; null: it succeeded.</summary>
     public string? Problem { get; private set; }
+
+    public Loop Loop => new("consul catalog", RunRoundAsync) { WakeOn = () => [store.Changed, _wanted.Next] };
 
     private string NodeId => agent.Membership.NodeId;
 
@@ -37,23 +41,19 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
     {
         var round = _next;
         round.Span ??= Activity.Current;
-        round.Wanted.TrySetResult();
+        _wanted.Set();
         if (!_isOffline && agent.Follower is { IsFollowing: true, Stale: false })
             await round.Done.Task.WaitAsync(FlushTimeout, time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    public async Task RunAsync(CancellationToken stop)
+    private async Task<TimeSpan> RunRoundAsync(CancellationToken stop)
     {
-        while (true)
-        {
-            var (round, changed) = (Interlocked.Exchange(ref _next, new Round()), store.Changed);
-            Activity.Current = round.Span is { IsStopped: false } span ? span : null;
-            if (agent.Follower is { Synced: true, IsFollowing: true })
-                await SyncAsync(stop);
-            round.Done.SetResult();
-            await AnyChange.WaitAsync(store.All.IsEmpty && !_isOffline && agent.Follower.IsFollowing ? IdlePeriod : BusyPeriod, time, stop,
-                changed, _next.Wanted.Task);
-        }
+        var round = Interlocked.Exchange(ref _next, new Round());
+        Activity.Current = round.Span is { IsStopped: false } span ? span : null;
+        if (agent.Follower is { Synced: true, IsFollowing: true })
+            await SyncAsync(stop);
+        round.Done.SetResult();
+        return store.All.IsEmpty && !_isOffline && agent.Follower.IsFollowing ? IdlePeriod : BusyPeriod;
     }
 
     private async Task SyncAsync(CancellationToken stop)
@@ -160,7 +160,6 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
     {
         /// <summary>The trace of the first request that waits for it.</summary>
         public Activity? Span { get; set; }
-        public TaskCompletionSource Wanted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
         public TaskCompletionSource Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 }

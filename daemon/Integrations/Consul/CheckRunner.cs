@@ -17,15 +17,7 @@ internal sealed class CheckRunner(RegistrationStore store, Func<Snapshot> curren
 
     private readonly Dictionary<CheckDefinition, CancellationTokenSource> _running = [];
 
-    public async Task RunAsync(CancellationToken stop)
-    {
-        while (true)
-        {
-            var changed = store.Changed;
-            Apply(stop);
-            await changed.WaitAsync(stop);
-        }
-    }
+    public Loop Watch(CancellationToken stop) => new(Name, Loop.UntilWoken, () => Apply(stop)) { WakeOn = () => [store.Changed] };
 
     /// <summary>The status after a result; null: a threshold has not been reached.</summary>
     /// <param name="inARow">How many successes, or how many failures, have come in a row.</param>

@@ -14,22 +14,21 @@ internal sealed class ConsulExpiry(NodeAgent agent, RegistrationStore store, Tim
     // The minimum is Consul's. A container may be detached for a moment, as by 'podman network reload'.
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(5), MinCritical = TimeSpan.FromMinutes(1);
 
-    public async Task RunAsync(CancellationToken stop)
+    private HashSet<Registration> _detached = [];
+
+    public Loop Loop => Loop.Every(Name, Period, ExpireAsync);
+
+    private async Task ExpireAsync(CancellationToken stop)
     {
-        HashSet<Registration> detached = [];
-        while (true)
-        {
-            await Task.Delay(Period, time, stop);
-            if (!agent.Follower.Synced)
-                continue;
-            var (snapshot, before) = (agent.Follower.Current, detached);
-            detached = [.. store.All.Values.Select(one => one.Service).Where(one => RegisteredContainers.IsDetached(snapshot, one))];
-            before.IntersectWith(detached);
-            store.Change(all =>
-                all.RemoveRange(all.Where(one => before.Contains(one.Value.Service) || IsDue(one.Value, time)).Select(one => one.Key)));
-            foreach (var backend in Due(snapshot, agent.Membership.NodeId, time.GetUtcNow()))
-                await Supervisor.GuardAsync(Name, backend.Name, () => new UnregisteredBackends(agent, stop).DeregisterAsync(backend), stop);
-        }
+        if (!agent.Follower.Synced)
+            return;
+        var (snapshot, before) = (agent.Follower.Current, _detached);
+        _detached = [.. store.All.Values.Select(one => one.Service).Where(one => RegisteredContainers.IsDetached(snapshot, one))];
+        before.IntersectWith(_detached);
+        store.Change(all =>
+            all.RemoveRange(all.Where(one => before.Contains(one.Value.Service) || IsDue(one.Value, time)).Select(one => one.Key)));
+        foreach (var backend in Due(snapshot, agent.Membership.NodeId, time.GetUtcNow()))
+            await Supervisor.GuardAsync(Name, backend.Name, () => new UnregisteredBackends(agent, stop).DeregisterAsync(backend), stop);
     }
 
     internal static bool IsDue(LocalRegistration one, TimeProvider time) => one.Service.ServiceId != Registration.NodeChecks

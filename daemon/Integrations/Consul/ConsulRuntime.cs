@@ -36,8 +36,7 @@ internal sealed class ConsulRuntime(NodeAgent agent, DaemonOptions options, Time
         ? $"consul.tokenFile: {file} is missing, empty or unreadable, so every request is refused"
         : Sync.Problem is { } problem ? $"the catalog is not up to date: {problem}" : null;
 
-    /// <returns>Completes when all loops have ended.</returns>
-    public Task Start(CancellationToken stop)
+    public void Start(LoopGroup loops)
     {
         // Without the API nobody could deregister a host service. A container's registration ends with the container.
         Store.Load(one => one.Service.NodeId == agent.Membership.NodeId
@@ -46,17 +45,11 @@ internal sealed class ConsulRuntime(NodeAgent agent, DaemonOptions options, Time
         var relay = new BackendHealthRelay(agent, Store, time);
         agent.Reconciler.Applied += _ => relay.ToBackends();
         agent.Health.Reported += relay.FromBackend;
-        (string Name, Func<CancellationToken, Task> Run)[] loops =
-        [
-            ("consul catalog", Sync.RunAsync),
-            (CheckRunner.Name, new CheckRunner(Store, () => agent.Follower.Current, AllowsScripts, time).RunAsync),
-            ("consul backends", relay.RunAsync),
-            ("consul host names", new HostNameResolver(Store, () => agent.Membership.Address, time).RunAsync),
-            (ConsulExpiry.Name, new ConsulExpiry(agent, Store, time).RunAsync),
-        ];
-        // The first loop also removes what a restore brings back.
-        return Task.WhenAll(loops.Take(options.ConsulListen is null && Store.All.IsEmpty ? 1 : loops.Length)
-            .Select(loop => Supervisor.LoopAsync(loop.Name, loop.Run, stop, time)));
+        // Also without the API: it removes what a restore brings back.
+        loops.Start(Sync.Loop);
+        if (options.ConsulListen is not null || !Store.All.IsEmpty)
+            loops.Start(new CheckRunner(Store, () => agent.Follower.Current, AllowsScripts, time).Watch(loops.Stopping), relay.Loop,
+                new HostNameResolver(Store, () => agent.Membership.Address, time).Loop, new ConsulExpiry(agent, Store, time).Loop);
     }
 
     private void ListenForDns()

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Consul;
 
@@ -12,21 +13,18 @@ internal sealed class HostNameResolver(RegistrationStore store, Func<IPAddress> 
 
     private readonly Dictionary<string, (long At, IReadOnlyList<IPAddress>? Addresses)> _known = [];
 
-    public async Task RunAsync(CancellationToken stop)
+    public Loop Loop => new("consul host names", Period, RefreshAsync) { WakeOn = () => [store.Changed] };
+
+    private async Task RefreshAsync(CancellationToken stop)
     {
-        while (true)
-        {
-            var changed = store.Changed;
-            foreach (var old in _known.Where(one => time.GetElapsedTime(one.Value.At) >= Period).ToList())
-                _known.Remove(old.Key);
-            var names = store.All.Values.Select(one => one.Service.Address)
-                .Where(name => ServiceRequest.IsHostName(name) && ConsulDns.LabelsOf(name) is null).Except(_known.Keys).ToList();
-            foreach (var (name, addresses) in names.Zip(await Task.WhenAll(names.Select(name => ResolveAsync(name, stop)))))
-                _known[name] = (time.GetTimestamp(), addresses);
-            if (_known.Count > 0)
-                store.Change(all => all.SetItems(all.Select(one => KeyValuePair.Create(one.Key, WithAddresses(one.Value)))));
-            await AnyChange.WaitAsync(Period, time, stop, changed);
-        }
+        foreach (var old in _known.Where(one => time.GetElapsedTime(one.Value.At) >= Period).ToList())
+            _known.Remove(old.Key);
+        var names = store.All.Values.Select(one => one.Service.Address)
+            .Where(name => ServiceRequest.IsHostName(name) && ConsulDns.LabelsOf(name) is null).Except(_known.Keys).ToList();
+        foreach (var (name, addresses) in names.Zip(await Task.WhenAll(names.Select(name => ResolveAsync(name, stop)))))
+            _known[name] = (time.GetTimestamp(), addresses);
+        if (_known.Count > 0)
+            store.Change(all => all.SetItems(all.Select(one => KeyValuePair.Create(one.Key, WithAddresses(one.Value)))));
     }
 
     private LocalRegistration WithAddresses(LocalRegistration one) =>

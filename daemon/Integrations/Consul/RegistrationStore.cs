@@ -13,13 +13,13 @@ internal sealed class RegistrationStore(string state, TimeProvider time)
     private readonly string _directory = Path.Combine(state, "consul");
     private readonly Lock _lock = new();
     private volatile ImmutableDictionary<string, LocalRegistration> _all = ImmutableDictionary<string, LocalRegistration>.Empty;
-    private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ChangeSignal _changed = new();
 
     /// <summary>By their ID in Consul.</summary>
     public ImmutableDictionary<string, LocalRegistration> All => _all;
 
     /// <summary>Completes at the next change of anything but a check's output.</summary>
-    public Task Changed => _changed.Task;
+    public Task Changed => _changed.Next;
 
     /// <param name="keep">The others are deleted.</param>
     public void Load(Func<LocalRegistration, bool> keep)
@@ -51,7 +51,7 @@ internal sealed class RegistrationStore(string state, TimeProvider time)
             finally
             {
                 if (_all != before)
-                    Notify();
+                    _changed.Set();
             }
         }
     }
@@ -69,7 +69,7 @@ internal sealed class RegistrationStore(string state, TimeProvider time)
                 return;
             _all = _all.SetItem(serviceId, owner = owner.With(check.Report(status, output, time)));
             if (status != check.State.Status)
-                Notify();
+                _changed.Set();
             if (status != check.State.Status || isTtl)
                 StateFile.TryReplace(PathOf(owner), owner, LocalRegistrationJson.Default.LocalRegistration);
         }
@@ -107,8 +107,6 @@ internal sealed class RegistrationStore(string state, TimeProvider time)
         }
         _all = _all.SetItem(stored.Service.ServiceId, stored);
     }
-
-    private void Notify() => Interlocked.Exchange(ref _changed, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
     private string PathOf(LocalRegistration one) => Path.Combine(_directory, $"{one.Service.Id}.json");
 }

@@ -27,25 +27,23 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
     private readonly ConcurrentDictionary<string, Contact> _contacts = [];
     private readonly RelayUpkeep _relays = new(registry);
 
-    public async Task RunAsync(CancellationToken stop)
+    public Loop Loop => Loop.Every("data centres", Interval, AskPeersAsync);
+
+    private async Task AskPeersAsync(CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(Interval, time);
-        while (await timer.WaitForNextTickAsync(stop))
+        var peers = registry.Current.Peers.Values.ToList();
+        foreach (var gone in _contacts.Keys.Except(peers.Select(peer => peer.SecretHash)))
         {
-            var peers = registry.Current.Peers.Values.ToList();
-            foreach (var gone in _contacts.Keys.Except(peers.Select(peer => peer.SecretHash)))
-            {
-                if (_contacts.TryRemove(gone, out var contact))
-                    contact.Client?.Dispose();
-            }
-            // Each by itself: a dead peer delays no other.
-            foreach (var peer in peers.Where(peer => ContactOf(peer).Asking.IsCompleted && IsThisManagersTurn()))
-                ContactOf(peer).Asking = Supervisor.GuardAsync(Name, peer.Name, () => AskAsync(peer, stop), stop);
-            if (IsThisManagersTurn())
-                await Supervisor.GuardAsync(Name, "relays", () => _relays.RunOnceAsync(stop), stop);
-            else
-                _relays.Pause();
+            if (_contacts.TryRemove(gone, out var contact))
+                contact.Client?.Dispose();
         }
+        // Each by itself: a dead peer delays no other.
+        foreach (var peer in peers.Where(peer => ContactOf(peer).Asking.IsCompleted && IsThisManagersTurn()))
+            ContactOf(peer).Asking = Supervisor.GuardAsync(Name, peer.Name, () => AskAsync(peer, stop), stop);
+        if (IsThisManagersTurn())
+            await Supervisor.GuardAsync(Name, "relays", () => _relays.RunOnceAsync(stop), stop);
+        else
+            _relays.Pause();
     }
 
     /// <summary>A peer's manager asks.</summary>

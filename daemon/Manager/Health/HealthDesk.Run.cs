@@ -14,26 +14,22 @@ internal sealed partial class HealthDesk
 
     private Snapshot? _saidOf;
 
-    private async Task RunAsync(CancellationToken stop)
+    private async Task TryDecideAsync(CancellationToken stop)
     {
-        while (true)
+        try
         {
-            try
-            {
-                await _wake.WaitAsync(Look, stop);
-                var began = _time.GetTimestamp();
-                await DecideOnceAsync();
-                // An overloaded manager hears nodes late, which gives it all their backends to decide on and would overload it more.
-                if (_registry.Current.Nodes.Count > FewNodes && _time.GetElapsedTime(began) * PausePerWork is var pause)
-                    await Task.Delay(pause < MaxPause ? pause : MaxPause, _time, stop);
-            }
-            catch (Exception e) when (e is RegistryException or RegistryStoreException
-                || (e is OperationCanceledException && !stop.IsCancellationRequested))
-            {
-                // What stands is looked at again: nothing is lost by a failed attempt.
-                Log.NotDecided(_logger, e.Reason());
-                await Task.Delay(AfterFailure, _time, stop);
-            }
+            var began = _time.GetTimestamp();
+            await DecideOnceAsync();
+            // An overloaded manager hears nodes late, which gives it all their backends to decide on and would overload it more.
+            if (_registry.Current.Nodes.Count > FewNodes && _time.GetElapsedTime(began) * PausePerWork is var pause)
+                await Task.Delay(pause < MaxPause ? pause : MaxPause, _time, stop);
+        }
+        catch (Exception e) when (e is RegistryException or RegistryStoreException
+            || (e is OperationCanceledException && !stop.IsCancellationRequested))
+        {
+            // What stands is looked at again: nothing is lost by a failed attempt.
+            Log.NotDecided(_logger, e.Reason());
+            await Task.Delay(AfterFailure, _time, stop);
         }
     }
 
@@ -43,7 +39,7 @@ internal sealed partial class HealthDesk
         var changes = Decide(_registry.Current);
         if (changes.Count > 0)
         {
-            foreach (var change in await _registry.Health.ApplyAsync(changes, _stop.Token))
+            foreach (var change in await _registry.Health.ApplyAsync(changes, _loops.Stopping))
             {
                 HealthMetrics.Transitions.Add(1, new KeyValuePair<string, object?>("state", change.To.ToString().ToLowerInvariant()));
                 if (change.Ejected)
@@ -54,10 +50,10 @@ internal sealed partial class HealthDesk
             }
         }
         SayPanics(_registry.Current);
-        await _registry.Endpoints.RemoveLostAsync(_stop.Token);
+        await _registry.Endpoints.RemoveLostAsync(_loops.Stopping);
         foreach (var node in Confirmed(_registry.Current))
             await _registry.Heartbeats.MarkDownAsync(node.Id, _options.WithdrawAfter,
-                "the node sends no heartbeat, and no other node can reach any of its endpoints", _stop.Token);
+                "the node sends no heartbeat, and no other node can reach any of its endpoints", _loops.Stopping);
     }
 
     /// <summary>Silent nodes with endpoints, none of which anybody reaches.</summary>

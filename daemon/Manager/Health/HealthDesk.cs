@@ -27,17 +27,14 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
     private readonly Dictionary<string, TaskBoard> _boards = [];
     private readonly Dictionary<string, string> _held = [];
     private readonly HashSet<string> _panics = [];
-    private readonly CancellationTokenSource _stop = new();
-
-    // Never disposed, since it holds nothing: a report that comes late may still release it.
-    private readonly SemaphoreSlim _wake = new(0);
-    private Task _loop = Task.CompletedTask;
+    private readonly LoopGroup _loops;
+    private readonly ChangeSignal _wake = new();
 
     public HealthDesk(ClusterRegistry registry, HealthDeskOptions options, EventLog? events, TimeProvider time,
         ILogger<HealthDesk> logger) =>
-            (_registry, _options, _events, _time, _logger) = (registry, options, events, time, logger);
+            (_registry, _options, _events, _time, _logger, _loops) = (registry, options, events, time, logger, new LoopGroup(time));
 
-    public void Start() => _loop = Supervisor.LoopAsync(Name, RunAsync, _stop.Token, _time);
+    public void Start() => _loops.Start(new Loop(Name, Look, TryDecideAsync) { WakeOn = () => [_wake.Next], FirstWait = Look });
 
     /// <summary>Takes a node's report.</summary>
     /// <param name="direct">The node is at home with this manager, rather than with another that passed it on.</param>
@@ -73,7 +70,7 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
     {
         try
         {
-            await _registry.Health.SetMissingIpVersionsAsync(nodeId, versions, _stop.Token);
+            await _registry.Health.SetMissingIpVersionsAsync(nodeId, versions, _loops.Stopping);
         }
         catch (Exception e) when (e is RegistryException or OperationCanceledException)
         {
@@ -140,9 +137,7 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync();
-        await _loop;
-        _stop.Dispose();
+        await _loops.DisposeAsync();
     }
 
     private TaskBoard Board(string nodeId)
@@ -155,11 +150,7 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
         }
     }
 
-    private void Wake()
-    {
-        if (_wake.CurrentCount == 0)
-            _wake.Release();
-    }
+    private void Wake() => _wake.Set();
 
     /// <summary>A result and when it came, by this manager's clock: nodes' clocks differ.</summary>
     private sealed record Heard(CheckStanding Standing, long At);

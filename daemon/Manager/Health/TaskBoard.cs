@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Health;
 
@@ -9,7 +10,7 @@ internal sealed class TaskBoard
 
     // Begins where no version that an agent may have from a manager before this one can be.
     private ProbeTasks _current = new() { Version = DateTime.UtcNow.Ticks };
-    private TaskCompletionSource _changed = NewSignal();
+    private readonly ChangeSignal _changed = new();
 
     public ProbeTasks Current
     {
@@ -22,36 +23,20 @@ internal sealed class TaskBoard
 
     public void Ask(IReadOnlyList<ProbeTask> tasks)
     {
-        TaskCompletionSource changed;
         lock (_gate)
         {
             if (tasks.SequenceEqual(_current.Tasks))
                 return;
             _current = new ProbeTasks { Version = _current.Version + 1, Tasks = tasks };
-            (changed, _changed) = (_changed, NewSignal());
         }
-        changed.SetResult();
+        _changed.Set();
     }
 
     public async Task<ProbeTasks> AfterAsync(long version, TimeSpan timeout, TimeProvider time, CancellationToken cancellation)
     {
-        Task changed;
-        lock (_gate)
-        {
-            if (_current.Version != version)
-                return _current;
-            changed = _changed.Task;
-        }
-        try
-        {
-            await changed.WaitAsync(timeout, time, cancellation);
-        }
-        catch (TimeoutException)
-        {
-            // Nothing new: the caller asks again.
-        }
+        var changed = _changed.Next;
+        if (Current.Version == version)
+            await ChangeSignal.WaitAnyAsync([changed], timeout, time, cancellation);
         return Current;
     }
-
-    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 }

@@ -3,6 +3,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Dns;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -24,19 +25,14 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
     private readonly Dictionary<string, string> _said = [];
     private HashSet<(string Service, string Host)> _named = [];
 
-    public async Task RunAsync(CancellationToken stop)
+    /// <summary>A new service is looked at soon, without a look for each change of a busy registry.</summary>
+    public Loop Loop => new("names of backends", Look, FollowDueAsync) { WakeOn = () => [registry.Replica.NextChange], MinPause = Pause };
+
+    private async Task FollowDueAsync(CancellationToken stop)
     {
-        while (!stop.IsCancellationRequested)
-        {
-            var snapshot = registry.Current;
-            foreach (var host in Due(snapshot))
-                await FollowAsync(snapshot, host, stop);
-            // A service that comes is looked at soon, without a look for each change of a busy registry.
-            await Task.Delay(Pause, time, stop);
-            using var wait = CancellationTokenSource.CreateLinkedTokenSource(stop);
-            wait.CancelAfter(Look);
-            await ((Task)registry.WaitForChangeAsync(snapshot.Revision, wait.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
+        var snapshot = registry.Current;
+        foreach (var host in Due(snapshot))
+            await FollowAsync(snapshot, host, stop);
     }
 
     /// <summary>Asks once for one name and writes what follows.</summary>

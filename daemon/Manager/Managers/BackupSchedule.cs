@@ -4,6 +4,7 @@ using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -20,6 +21,7 @@ internal sealed partial class BackupSchedule(
 {
     public const string Kind = "registry";
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1), Retry = TimeSpan.FromMinutes(1);
+    private LastBackup? _saved;
 
     private readonly ConcurrentDictionary<(string Path, long Length, DateTime WrittenAt), bool> _intact = new();
 
@@ -45,24 +47,20 @@ internal sealed partial class BackupSchedule(
     }
 
     /// <param name="trust">The cluster's CAs; null while they cannot be read.</param>
-    public async Task RunAsync(Func<TrustState?> trust, Func<long> generation, CancellationToken stop)
+    public Loop Watch(Func<TrustState?> trust, Func<long> generation) => new("backups", async stop =>
     {
-        var newest = Newest;
-        var (takenAt, savedTrust, savedGeneration) = (newest?.TakenAt, newest?.Header?.Trust, newest?.Header?.Incarnation);
-        while (!stop.IsCancellationRequested)
-        {
-            var current = trust() is { Phase: not AuthorityPhase.Trusting } signing ? signing.Hash : savedTrust;
-            savedTrust ??= trust()?.Hash;
-            current ??= savedTrust;
-            var number = generation();
-            // A backup from the future, after the clock was corrected, must not postpone the next one.
-            var isDue = Interval > TimeSpan.Zero
-                && (number != savedGeneration || !((time.GetUtcNow().UtcDateTime - takenAt)?.Duration() < Interval));
-            if ((isDue || current != savedTrust) && await TryAsync(stop))
-                (takenAt, savedTrust, savedGeneration) = (time.GetUtcNow().UtcDateTime, current, number);
-            await Task.Delay(Failure is null ? Period : Retry, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
+        var saved = _saved ?? (Newest is { } newest ? new(newest.TakenAt, newest.Header?.Trust, newest.Header?.Incarnation) : new());
+        var current = trust() is { Phase: not AuthorityPhase.Trusting } signing ? signing.Hash : saved.Trust;
+        _saved = saved = saved with { Trust = saved.Trust ?? trust()?.Hash };
+        current ??= saved.Trust;
+        var number = generation();
+        // A backup from the future, after the clock was corrected, must not postpone the next one.
+        var isDue = Interval > TimeSpan.Zero
+            && (number != saved.Generation || !((time.GetUtcNow().UtcDateTime - saved.TakenAt)?.Duration() < Interval));
+        if ((isDue || current != saved.Trust) && await TryAsync(stop))
+            _saved = new(time.GetUtcNow().UtcDateTime, current, number);
+        return Failure is null ? Period : Retry;
+    });
 
     private async Task<bool> TryAsync(CancellationToken stop)
     {
@@ -95,4 +93,6 @@ internal sealed partial class BackupSchedule(
         [LoggerMessage(1, LogLevel.Error, "backup: the scheduled backup of the cluster state failed: {Reason}")]
         public static partial void Failed(ILogger logger, string reason);
     }
+
+    private sealed record LastBackup(DateTime? TakenAt = null, string? Trust = null, long? Generation = null);
 }

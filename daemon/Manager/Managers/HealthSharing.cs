@@ -32,7 +32,7 @@ internal sealed class HealthSharing(Func<Snapshot> registry, string nodeId, Http
     {
         var queue = Channel.CreateBounded<HealthReport>(
             new BoundedChannelOptions(MaxQueued) { FullMode = BoundedChannelFullMode.DropOldest, SingleReader = true });
-        _ = Supervisor.LoopAsync("health reports to managers", _ => SendAsync(peer, queue), stop, time);
+        _ = Loop.Endless("health reports to managers", _ => SendAsync(peer, queue)).RunAsync(time, stop);
         return queue;
     }
 

@@ -20,21 +20,19 @@ internal sealed partial class LostChanges(StoreArchive archive, LostCopy copy, M
 
     private long? _waitingSince;
 
-    public async Task RunAsync(ClusterRegistry registry, CancellationToken stop)
+    public Loop Watch(ClusterRegistry registry) => new("lost changes", stop => TryExamineAsync(registry, stop)) { FirstWait = Period };
+
+    private async Task<TimeSpan> TryExamineAsync(ClusterRegistry registry, CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(Period, time);
-        while (await timer.TickAsync(stop))
+        try
         {
-            try
-            {
-                await ExamineAsync(registry, stop);
-                timer.Period = Period;
-            }
-            catch (Exception e) when (e is RegistryException or IOException)
-            {
-                Log.Postponed(logger, e.Reason());
-                timer.Period = Retry;
-            }
+            await ExamineAsync(registry, stop);
+            return Period;
+        }
+        catch (Exception e) when (e is RegistryException or IOException)
+        {
+            Log.Postponed(logger, e.Reason());
+            return Retry;
         }
     }
 

@@ -1,4 +1,3 @@
-using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using OverlayNet.Contracts;
@@ -28,9 +27,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILoggerFactory _loggers;
     private readonly HttpClient _http;
-    private readonly CancellationTokenSource _stop = new();
+    private readonly LoopGroup _loops;
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly List<Task> _running = [];
     private readonly ManagerDirectory _directory;
     private readonly MemberDivergence _divergence;
     private readonly StoreHandover _handover;
@@ -60,9 +58,10 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             IsSuperseded = IsSuperseded,
             KnownManagers = directory.Managers,
         };
-        Health = new HealthSharing(() => Snapshot, NodeId, _http, time, _stop.Token);
+        _loops = new LoopGroup(time);
+        Health = new HealthSharing(() => Snapshot, NodeId, _http, time, _loops.Stopping);
         Peers = new ManagerPeers(() => Snapshot, Report, beats => Registry?.Heartbeats.HeardElsewhere(beats), _http, time);
-        Propagation = new Propagation(() => Peers.ExchangeSoon(_stop.Token), time);
+        Propagation = new Propagation(() => Peers.ExchangeSoon(_loops.Stopping), time);
         Rollback = new RollbackRepair(Store, Peers, time);
         Backups = new BackupSchedule(
             options, identity.Current.Membership.ClusterId, cancel => BackupAsync(null, cancel), time, loggers.CreateLogger<ManagerPart>());
@@ -128,7 +127,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     {
         if ((embedded is null && !Store.IsEmbedded) || !await TryOpenEmbeddedAsync(embedded))
         {
-            _running.Add(Supervisor.JobAsync("store", "opening the cluster database", async stop =>
+            _loops.StartJob("store", "opening the cluster database", async stop =>
             {
                 if (Store.Switch is null)
                     await Store.OpenAsync(stop);
@@ -141,39 +140,10 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                     _divergence.NoteUnreadable(Store);
                     throw;
                 }
-            }, _stop.Token, _time));
+            });
         }
-        _running.Add(Supervisor.LoopAsync("managers", stop => Peers.RunAsync(NodeId, stop), _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("store supervision", _ => SuperviseAsync(), _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("names of backends", async stop =>
-        {
-            await Ready.WaitAsync(stop);
-            await new BackendNames(Registry!, NodeId, _node.ResolveAsync,
-                (kind, action, name, message, revision) => _events.Append(kind, action, name, message, revision), _time)
-                .RunAsync(stop);
-        }, _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("health summary", async stop =>
-        {
-            await Ready.WaitAsync(stop);
-            await new SummaryWriter(Registry!, NodeId, _options.HeartbeatInterval, _time).RunAsync(stop);
-        }, _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("data centres", async stop =>
-        {
-            await Ready.WaitAsync(stop);
-            await _services!.Federation!.RunAsync(stop);
-        }, _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("lost changes", async stop =>
-        {
-            await Ready.WaitAsync(stop);
-            await new LostChanges(Store.Archive, new LostCopy(_options.State), _identity.Current.Membership, _time,
-                _loggers.CreateLogger<ManagerPart>()).RunAsync(Registry!, stop);
-        }, _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("store health", WatchStoreAsync, _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("backups", async stop =>
-        {
-            await Ready.WaitAsync(stop);
-            await Backups.RunAsync(() => _trust, () => Registry!.Current.Incarnation, stop);
-        }, _stop.Token, _time));
+        _loops.Start(Peers.Watch(NodeId), Loop.Every("store supervision", SupervisePeriod, SuperviseAsync),
+            Loop.Every("store health", SupervisePeriod, CheckStoreAsync));
     }
 
     /// <summary>Whether this node, which is no manager any more, may give up its store now.</summary>
@@ -247,9 +217,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
 
     private async Task StopAsync()
     {
-        await _stop.CancelAsync();
-        foreach (var task in _running)
-            await task.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _loops.DisposeAsync();
         if (_services?.Desk is { } desk)
             await desk.DisposeAsync();
         if (Registry is { } registry)
@@ -285,11 +253,11 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             IsRolledBack = Rollback.IsPending,
             IsSuperseded = IsSuperseded,
             IsRunningManager = id => id == NodeId || Peers.Reports.Any(report => report.NodeId == id),
-        }, _stop.Token);
+        }, _loops.Stopping);
         await TryAsync(() => BeginTimelineAsync(Registry));
         var secrets = new ClusterSecrets(store, _time, _options.CertificateLife);
         if (IsWorking)
-            await TryAsync(async () => _trust = await secrets.TrustAsync(_stop.Token));
+            await TryAsync(async () => _trust = await secrets.TrustAsync(_loops.Stopping));
         var logger = _loggers.CreateLogger<ManagerApiServices>();
         var desk = new HealthDesk(Registry, new HealthDeskOptions(), _events, _time, _loggers.CreateLogger<HealthDesk>());
         desk.Start();
@@ -315,51 +283,50 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 Time = _time,
                 Logger = logger,
             });
+        _loops.Start(
+            new BackendNames(Registry, NodeId, _node.ResolveAsync, _events.Logger, _time).Loop,
+            new SummaryWriter(Registry, NodeId, _options.HeartbeatInterval, _time).Loop,
+            federation.Loop,
+            new LostChanges(Store.Archive, new LostCopy(_options.State), _identity.Current.Membership, _time,
+                _loggers.CreateLogger<ManagerPart>()).Watch(Registry),
+            Backups.Watch(() => _trust, () => Registry.Current.Incarnation));
         _ready.TrySetResult();
     }
 
     /// <summary>Apart from the supervision, which a rebuild can hold up for a minute.</summary>
-    private async Task WatchStoreAsync(CancellationToken stop)
+    private async Task CheckStoreAsync(CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(SupervisePeriod, _time);
-        while (await timer.TickAsync(stop))
-        {
-            if (Store.Switch?.Identity.Incarnation is { } own && NewerStore() is { } newer && newer.Incarnation > own)
-                Rollback.Notice(own, newer);
-            if (IsWorking || OthersServe)
-                Volatile.Write(ref _servedAt, _time.GetTimestamp());
-            if (Store.Record is not null)
-                Supervisor.Guard("store health", "etcd's log", Store.Process.Tend);
-            if (Store.Etcd is not { } etcd)
-                continue;
-            if (Store.IsExternal)
-                await TryAsync(() => Compaction.RunAsync(etcd, stop));
-            else if (!await TryAsync(async () => _status = await etcd.Client.StatusAsync(new Uri(Store.Place.ClientUrl), stop)))
-                _status = null;
-            _missedStatuses = _status is { Leader: not 0 } ? 0 : _missedStatuses + 1;
-        }
+        if (Store.Switch?.Identity.Incarnation is { } own && NewerStore() is { } newer && newer.Incarnation > own)
+            Rollback.Notice(own, newer);
+        if (IsWorking || OthersServe)
+            Volatile.Write(ref _servedAt, _time.GetTimestamp());
+        if (Store.Record is not null)
+            Supervisor.Guard("store health", "etcd's log", Store.Process.Tend);
+        if (Store.Etcd is not { } etcd)
+            return;
+        if (Store.IsExternal)
+            await TryAsync(() => Compaction.RunAsync(etcd, stop));
+        else if (!await TryAsync(async () => _status = await etcd.Client.StatusAsync(new Uri(Store.Place.ClientUrl), stop)))
+            _status = null;
+        _missedStatuses = _status is { Leader: not 0 } ? 0 : _missedStatuses + 1;
     }
 
-    private async Task SuperviseAsync()
+    private async Task SuperviseAsync(CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(SupervisePeriod, _time);
-        while (await timer.TickAsync(_stop.Token))
-        {
-            await TryAsync(() => Store.RefreshAsync(_stop.Token));
-            await _divergence.CheckAsync(Store, Registry, _directory.Views, _stop.Token);
-            var managers = (Registry?.Current.Managers ?? [])
-                .Select(node => $"https://{HostPort.Format(node.Address, _options.EtcdPeerPort)}").ToHashSet();
-            var isDiverged = _divergence.IsCertain || (_divergence.IsUnreadable(Store) && Registry is null && OthersServe);
-            await Store.SuperviseAsync(managers, isDiverged, IsTurn, _stop.Token);
-            if (Registry is not { } registry || !IsWorking || _divergence.IsSuspected)
-                continue;
-            await TryAsync(() => Rollback.BreakTieAsync(registry, Serving(), _stop.Token));
-            await TryAsync(() => Rollback.TakeLostNodesAsync(registry, _stop.Token));
-            await TryAsync(() => Rollback.TryAsync(registry, [], _stop.Token));
-            await TryAsync(() => registry.Reports.UpdateConflictsAsync(_stop.Token));
-            await TryAsync(() => BeginTimelineAsync(registry));
-            await AdvanceAuthorityAsync(registry);
-        }
+        await TryAsync(() => Store.RefreshAsync(stop));
+        await _divergence.CheckAsync(Store, Registry, _directory.Views, stop);
+        var managers = (Registry?.Current.Managers ?? [])
+            .Select(node => $"https://{HostPort.Format(node.Address, _options.EtcdPeerPort)}").ToHashSet();
+        var isDiverged = _divergence.IsCertain || (_divergence.IsUnreadable(Store) && Registry is null && OthersServe);
+        await Store.SuperviseAsync(managers, isDiverged, IsTurn, stop);
+        if (Registry is not { } registry || !IsWorking || _divergence.IsSuspected)
+            return;
+        await TryAsync(() => Rollback.BreakTieAsync(registry, Serving(), stop));
+        await TryAsync(() => Rollback.TakeLostNodesAsync(registry, stop));
+        await TryAsync(() => Rollback.TryAsync(registry, [], stop));
+        await TryAsync(() => registry.Reports.UpdateConflictsAsync(stop));
+        await TryAsync(() => BeginTimelineAsync(registry));
+        await AdvanceAuthorityAsync(registry);
     }
 
     /// <summary>For duties that are repeated every second, and fail while the store has no majority or is being replaced.</summary>
@@ -382,7 +349,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         var loadedAt = Store.IsExternal ? registry.Replica.LoadedAt : 0;
         if (_timelineLoadedAt == loadedAt || registry.IsStale)
             return;
-        await registry.History.BeginTimelineAsync(_stop.Token);
+        await registry.History.BeginTimelineAsync(_loops.Stopping);
         _timelineLoadedAt = loadedAt;
     }
 
@@ -399,11 +366,11 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             return;
         try
         {
-            var trust = _trust = await secrets.TrustAsync(_stop.Token);
+            var trust = _trust = await secrets.TrustAsync(_loops.Stopping);
             if (trust.Phase == AuthorityPhase.Stable
                 || AuthorityRotation.WaitsFor(trust.Phase, trust.Hash, trust.Signer, registry.Heartbeats.NodeTrusts()).Count > 0)
                 return;
-            await secrets.AdvanceAuthorityAsync(trust.Phase, _stop.Token);
+            await secrets.AdvanceAuthorityAsync(trust.Phase, _loops.Stopping);
             _events.Append("ca", trust.Phase == AuthorityPhase.Trusting ? "renewing" : "replaced", trust.Signer,
                 trust.Phase == AuthorityPhase.Trusting
                     ? "every node trusts the new CA, which now signs certificates; the join tokens were replaced"

@@ -38,22 +38,7 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
         return own();
     }
 
-    public async Task RunAsync(string nodeId, CancellationToken cancel)
-    {
-        using var timer = new PeriodicTimer(Period, time);
-        while (!cancel.IsCancellationRequested)
-        {
-            await ExchangeWithOthersAsync(nodeId, cancel);
-            try
-            {
-                await timer.WaitForNextTickAsync(cancel);
-            }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
-        }
-    }
+    public Loop Watch(string nodeId) => new("managers", Period, stop => ExchangeWithOthersAsync(nodeId, stop)) { IsFixedRate = true };
 
     /// <summary>Exchanges reports with every manager but this one, and waits until each has answered or timed out.</summary>
     public Task ExchangeWithOthersAsync(string nodeId, CancellationToken cancel)

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -17,7 +18,7 @@ internal sealed class Propagation(Action askOtherManagers, TimeProvider time)
     /// <summary>A node without a heartbeat for this long is not waited for: its daemon is down or unreachable.</summary>
     public static readonly TimeSpan MaxHeartbeatAge = TimeSpan.FromSeconds(4);
 
-    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(1), MaxPause = TimeSpan.FromMilliseconds(50);
+    private static readonly Backoff Poll = new(TimeSpan.FromMilliseconds(1), TimeSpan.FromMilliseconds(50));
 
     // The applied revision at which a node ran into the timeout, by node id. It delays no further start until it makes progress.
     private readonly ConcurrentDictionary<string, long> _stuckAt = new();
@@ -26,7 +27,7 @@ internal sealed class Propagation(Action askOtherManagers, TimeProvider time)
     public async Task<PropagationReport> WaitAsync(long revision, Func<IEnumerable<NodeProgress>> nodes, CancellationToken cancellation)
     {
         var started = time.GetTimestamp();
-        for (var pause = MinPause; ; pause = pause * 2 < MaxPause ? pause * 2 : MaxPause)
+        for (var pause = Poll.Min; ; pause = Poll.After(pause))
         {
             var behind = nodes().Where(node => node.AppliedRevision < revision).ToList();
             var awaited = behind.FindAll(IsWorthWaitingFor);

@@ -17,19 +17,17 @@ internal sealed class SummaryWriter(ClusterRegistry registry, string nodeId, Tim
     private Snapshot? _last;
     private long _fullAt;
 
-    public async Task RunAsync(CancellationToken stop)
+    public Loop Loop => Loop.Every("health summary", Period, TryUpdateAsync);
+
+    private async Task TryUpdateAsync(CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(Period, time);
-        while (await timer.TickAsync(stop))
+        try
         {
-            try
-            {
-                await UpdateAsync(stop);
-            }
-            catch (RegistryException)
-            {
-                // The store has no majority or no space, or is being replaced. The next round finds the same differences.
-            }
+            await UpdateAsync(stop);
+        }
+        catch (RegistryException)
+        {
+            // The store has no majority or no space, or is being replaced. The next round finds the same differences.
         }
     }
 

@@ -12,11 +12,11 @@ public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
 {
     private readonly RegistryCore _core;
     private readonly NodeLiveness _liveness;
-    private readonly CancellationTokenSource _stop = new();
-    private Task _loops = Task.CompletedTask;
+    private readonly LoopGroup _loops;
 
     private ClusterRegistry(RegistryReplica replica, ClusterRegistryOptions options)
     {
+        _loops = new LoopGroup(options.Time);
         _core = new RegistryCore(replica, options);
         SummaryLag = new SummaryLag(_core.Time);
         var liveness = _liveness = new NodeLiveness(options.Time, options.NodeTimeout);
@@ -80,11 +80,8 @@ public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
         IRegistryStore store, ClusterRegistryOptions options, CancellationToken cancel = default)
     {
         var registry = new ClusterRegistry(await RegistryReplica.LoadAsync(store, options, cancel), options);
-        var stop = registry._stop.Token;
-        registry._loops = Task.WhenAll(
-            Supervisor.LoopAsync("registry", _ => registry.Replica.FollowAsync(stop), stop, options.Time),
-            Supervisor.LoopAsync("registry clean-up", _ => new RegistrySweeper(registry._core).RunAsync(stop), stop, options.Time),
-            Supervisor.LoopAsync("silent nodes", _ => registry.Heartbeats.WatchAsync(stop), stop, options.Time));
+        registry._loops.Start(Loop.Endless("registry", registry.Replica.FollowAsync), new RegistrySweeper(registry._core).Loop,
+            registry.Heartbeats.Loop);
         return registry;
     }
 
@@ -98,9 +95,7 @@ public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync();
-        await _loops;
-        _stop.Dispose();
+        await _loops.DisposeAsync();
     }
 
     /// <summary>A copy whose changes stay in its own memory, to try several changes in a row. It needs no disposal.</summary>

@@ -4,7 +4,6 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
-using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Agent;
@@ -139,19 +138,16 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
             request.Mac, out _, isRestart: true);
     }
 
-    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync(Name, async stop =>
+    public Loop Loop => new(Name, TimeSpan.Zero, async stop =>
     {
-        while (!stop.IsCancellationRequested)
-        {
-            var (changed, before) = (follower.Changed, _record);
-            var isSettled = await ReconcileAsync(stop);
-            // Claims also change without the registry.
-            do
-                await changed.WaitAsync(Period, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            while (isSettled && !changed.IsCompleted && ReferenceEquals(before, _record) && !stop.IsCancellationRequested);
-            await Task.Delay(Pause, time, stop);
-        }
-    }, cancellation, time);
+        var (changed, before) = (follower.Changed, _record);
+        var isSettled = await ReconcileAsync(stop);
+        // Claims also change without the registry.
+        do
+            await ChangeSignal.WaitAnyAsync([changed], Period, time, stop);
+        while (isSettled && !changed.IsCompleted && ReferenceEquals(before, _record));
+        await Task.Delay(Pause, time, stop);
+    });
 
     /// <summary>Releases what is recalled or in excess, and asks for what is missing.</summary>
     /// <returns>Whether nothing is left to do.</returns>

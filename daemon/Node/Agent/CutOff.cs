@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
-using OverlayNet.Contracts;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
@@ -48,12 +47,7 @@ internal sealed class CutOff(string state, SnapshotFollower follower, Reconciler
         Decide();
     }
 
-    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync(Name, async stop =>
-    {
-        using var timer = new PeriodicTimer(Look, time);
-        while (await timer.WaitForNextTickAsync(stop))
-            Decide();
-    }, cancellation, time);
+    public Loop Loop => Loop.Every(Name, Look, Decide);
 
     private void Decide()
     {

@@ -14,11 +14,11 @@ internal sealed partial class JournalCommitter(string nodeId, EndpointJournal jo
 {
     private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(500), RemovalTimeout = TimeSpan.FromSeconds(2);
 
-    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync(JournalFiles.Name, async stop =>
+    public Loop Loop => Loop.Endless(JournalFiles.Name, async stop =>
     {
         await foreach (var entry in journal.Added.ReadAllAsync(stop))
             _ = Supervisor.JobAsync(JournalFiles.Name, entry.Id, job => CommitUntilDoneAsync(entry, job), stop, time);
-    }, cancellation, time);
+    });
 
     /// <summary>Gives queued removals a moment to finish, so that a restarted container gets its name and address back.</summary>
     public async Task WaitForRemovalsAsync() => await Task.WhenAll(journal.Removals.Select(entry => entry.Done.Task))

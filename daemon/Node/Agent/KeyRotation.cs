@@ -32,17 +32,17 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
 
     public void Heard(HeartbeatResponse answer) => _onOldKey = answer.OnOldKey;
 
-    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("key rotation", async stop =>
+    /// <summary>Continues a rotation that a restart has interrupted.</summary>
+    public Loop Resume()
     {
-        if (keys.Current.Standby is not null)
-        {
+        var isRotating = keys.Current.Standby is not null;
+        if (isRotating)
             WaitsFor = "new handshakes";
-            await Task.Delay(ResumeDelay, time, stop);
-        }
-        using var timer = new PeriodicTimer(Look, time);
-        while (await timer.WaitForNextTickAsync(stop))
-            Step(follower.Current, keys.Current, time.GetUtcNow());
-    }, cancellation, time);
+        return new Loop("key rotation", Look, () => Step(follower.Current, keys.Current, time.GetUtcNow()))
+        {
+            FirstWait = isRotating ? ResumeDelay + Look : Look,
+        };
+    }
 
     private void Step(Snapshot snapshot, StoredKeys own, DateTimeOffset now)
     {

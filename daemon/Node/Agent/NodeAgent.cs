@@ -30,13 +30,12 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private const string CookieSecretFile = "dns-cookie-secret", SysctlsFile = "host-sysctls";
     private const int CookieSecretLength = 16, MaxEagerNodes = 200;
     private static readonly TimeSpan ManagersWord = TimeSpan.FromSeconds(2);
-    private readonly CancellationTokenSource _stop = new();
+    private readonly LoopGroup _loops;
     private readonly OverlayMonitor _monitor;
     private readonly KeeperClient _keeper;
     private readonly BalancerSet _balancers;
     private readonly HeldAddresses _heldAddresses;
     private readonly Overlay.Overlay _overlay;
-    private readonly List<Task> _running = [];
     private readonly TimeProvider _time;
     private readonly DaemonOptions _options;
     private readonly ILogger _logger;
@@ -55,6 +54,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     {
         _options = options;
         _time = time;
+        _loops = new LoopGroup(time);
         _logger = loggers.CreateLogger<NodeAgent>();
         Membership = membership;
         Events = events;
@@ -234,18 +234,14 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Reconciler.Applied += AfterApply;
         Reconciler.Applied += Endpoints.OnApplied;
         _cutOff.Resume();
-        _running.Add(_cutOff.RunAsync(_stop.Token));
-        _running.Add(Follower.RunAsync(_stop.Token));
-        _running.Add(PeerProber.RunAsync(_stop.Token));
-        _running.Add(_committer.RunAsync(_stop.Token));
-        _running.Add(Reserve.RunAsync(_stop.Token));
-        _running.Add(new UncommittedHealth(Journal, Follower, Health.Standing, _time).RunAsync(_stop.Token));
-        _running.AddRange(Health.Start(_stop.Token));
-        _running.Add(Supervisor.JobAsync("reconciler's start", "", StartReconcilerAsync, _stop.Token, _time));
+        _loops.Start([.. Follower.Loops, _cutOff.Loop, PeerProber.Loop, _committer.Loop, Reserve.Loop]);
+        _loops.Start(new UncommittedHealth(Journal, Follower, Health.Standing, _time).Loop);
+        Health.Start(_loops);
+        _loops.StartJob("reconciler's start", "", StartReconcilerAsync);
         if (KeyRotation is not null)
         {
             Heartbeat.Answered += KeyRotation.Heard;
-            _running.Add(KeyRotation.RunAsync(_stop.Token));
+            _loops.Start(KeyRotation.Resume());
         }
         Heartbeat.Answered += Follower.Heard;
         FloatingVips.Changed += Heartbeat.Wake;
@@ -266,7 +262,6 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         End(("names", Dns.Dispose), ("in-kernel DNS answers", () => _kernelAnswers?.Dispose()), ("balancers", _balancers.Dispose),
             ("overlay", _overlay.Dispose), ("DNS redirects", _dnsRedirects.Dispose), ("keeper", _keeper.Dispose),
             ("held addresses", _heldAddresses.Dispose));
-        _stop.Dispose();
     }
 
     /// <summary>Takes everything of this node out of the kernel, the node having left the cluster. Dispose it afterwards.</summary>
@@ -280,13 +275,13 @@ internal sealed partial class NodeAgent : IAsyncDisposable
 
     private async Task StopAsync()
     {
-        if (_stop.IsCancellationRequested)
+        if (_loops.Stopping.IsCancellationRequested)
             return;
         ReleaseVips();
-        await _stop.CancelAsync();
+        var stopped = _loops.DisposeAsync();
         // Each before what it tells of its work.
         End(("monitor", _monitor.Dispose), ("reconciler", Reconciler.Dispose), ("heartbeat", Heartbeat.Dispose));
-        await Task.WhenAll(_running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await stopped;
         End(("health checks", Health.Dispose));
     }
 

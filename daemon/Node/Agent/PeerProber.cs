@@ -29,7 +29,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
     private const int IPv6Level = 41, MtuDiscover = 23, Probe = 3;
     private static readonly TimeSpan Round = TimeSpan.FromMilliseconds(500);
     private Dictionary<(string Peer, string Node, ushort Route), Target> _targets = [];
-    private TaskCompletionSource _nextChange = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ChangeSignal _routesChanged = new();
     private int _changes;
 
     /// <summary>A new object only when something is different.</summary>
@@ -39,24 +39,20 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
     public int Changes => Volatile.Read(ref _changes);
 
     /// <summary>Completes at the next change of <see cref="Routes"/>.</summary>
-    public Task Changed => Volatile.Read(ref _nextChange).Task;
+    public Task Changed => _routesChanged.Next;
 
     /// <summary>Before it runs: this node cannot encrypt, and so reaches no peer.</summary>
     public void Disable() => Routes = PeerRoutes.WithoutTunnel;
 
-    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("ways to data centres", async stop =>
+    public Loop Loop => new("ways to data centres", ProbeOrWaitAsync) { WakeOn = () => [follower.Changed] };
+
+    private async Task<TimeSpan> ProbeOrWaitAsync(CancellationToken stop)
     {
-        while (true)
-        {
-            var change = follower.Changed;
-            if (!Routes.HasTunnel || PeerRoutes.PeersOf(follower.Current, nodeId).Count == 0)
-                await change.WaitAsync(stop);
-            else if (TunnelIdentity() is { } tunnel)
-                await ProbeAsync(tunnel, stop);
-            else
-                await Task.Delay(Round / 5, time, stop);
-        }
-    }, cancellation, time);
+        if (!Routes.HasTunnel || PeerRoutes.PeersOf(follower.Current, nodeId).Count == 0)
+            return Loop.UntilWoken;
+        await (TunnelIdentity() is { } tunnel ? ProbeAsync(tunnel, stop) : Task.Delay(Round / 5, time, stop));
+        return TimeSpan.Zero;
+    }
 
     private (ulong, long)? TunnelIdentity() => ObjectNames.TunnelNetns(nodeId) is var name && NamedNamespaces.Exists(name)
         ? NetworkNamespace.Status(NamedNamespaces.PathOf(name))
@@ -192,7 +188,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
             return;
         Routes = new PeerRoutes(chosen, nearest) { TunnelMtus = mtus };
         Interlocked.Increment(ref _changes);
-        Interlocked.Exchange(ref _nextChange, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+        _routesChanged.Set();
         changed();
         file.Write(Routes);
         foreach (var (key, target) in different)

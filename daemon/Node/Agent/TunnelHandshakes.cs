@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel.Loops;
 using OverlayNet.Kernel.WireGuard;
 
 namespace OverlayNet.Daemon.Agent;
@@ -12,8 +13,8 @@ namespace OverlayNet.Daemon.Agent;
 /// <param name="peers">Reads the peers of this node's devices.</param>
 internal sealed class TunnelHandshakes(Func<IEnumerable<WireGuardPeer>> peers, TimeProvider time)
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(6), FirstPause = TimeSpan.FromMilliseconds(5);
-    private static readonly TimeSpan MaxPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(6);
+    private static readonly Backoff Poll = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(100));
 
     // Ids of nodes that did not answer in time. They delay no further container until they have answered.
     private readonly ConcurrentDictionary<string, bool> _unreachable = new();
@@ -28,7 +29,7 @@ internal sealed class TunnelHandshakes(Func<IEnumerable<WireGuardPeer>> peers, T
             && snapshot.NodeEndpoint(node.Id, endpoint.NetworkId) is not null && NodeTunnel.Of(node) is not null
             && !behind.Contains(node.Name)).ToList();
         var begun = time.GetTimestamp();
-        for (var pause = FirstPause; waiting.Count > 0; pause = pause < MaxPause / 2 ? pause * 2 : MaxPause)
+        for (var pause = Poll.Min; waiting.Count > 0; pause = Poll.After(pause))
         {
             var answered = peers().Where(peer => peer.HandshakeUnixSeconds > 0).Select(peer => peer.PublicKey).ToHashSet();
             foreach (var node in waiting.FindAll(node => node.Tunnel!.Keys().Any(key => answered.Contains(key.PublicKey))))

@@ -12,14 +12,7 @@ internal sealed class UncommittedHealth(EndpointJournal journal, SnapshotFollowe
 {
     private static readonly TimeSpan Period = TimeSpan.FromMilliseconds(100);
 
-    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("uncommitted health", async stop =>
-    {
-        while (!stop.IsCancellationRequested)
-        {
-            var changed = follower.Changed;
-            await (Decide() ? Task.Delay(Period, time, stop) : changed.WaitAsync(stop));
-        }
-    }, cancellation, time);
+    public Loop Loop => new("uncommitted health", () => Decide() ? Period : Loop.UntilWoken) { WakeOn = () => [follower.Changed] };
 
     /// <returns>Whether any such backend has a health check.</returns>
     private bool Decide()

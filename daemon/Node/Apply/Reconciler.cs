@@ -57,9 +57,9 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
 
     public void Start(CancellationToken cancellation)
     {
-        _thread = Supervisor.Thread(Name, Loop, () => _stopping);
+        _thread = Supervisor.Thread(Name, Run, () => _stopping);
         _thread.Start();
-        _ = Supervisor.LoopAsync("reconciler's changes", WakeAtChangesAsync, cancellation, time);
+        _ = new Loop("reconciler's changes", Loop.UntilWoken, Wake) { WakeOn = () => [follower.Changed] }.RunAsync(time, cancellation);
     }
 
     /// <summary>Asks for an application soon, without a resync: what it counts is wanted.</summary>
@@ -121,17 +121,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
         _thread?.Join();
     }
 
-    private async Task WakeAtChangesAsync(CancellationToken cancellation)
-    {
-        while (!cancellation.IsCancellationRequested)
-        {
-            var changed = follower.Changed;
-            _wake.Set();
-            await changed.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
-
-    private void Loop()
+    private void Run()
     {
         var first = true;
         while (!_stopping)

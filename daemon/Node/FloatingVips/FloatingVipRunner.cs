@@ -42,7 +42,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly ConcurrentDictionary<string, (FloatingVipPlan Plan, string Reason, long At, string? Missing)> _refused = new();
     private readonly ConcurrentDictionary<string, VipStateReporter> _states = new();
     private readonly Signal _wake = new();
-    private readonly CancellationTokenSource _stop = new();
+    private readonly LoopGroup _loops;
     private readonly PromisePeers? _peers;
     private readonly FenceWatchdog? _watchdog;
     private readonly StaleTables _staleTables;
@@ -55,7 +55,6 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private bool _hostChanged;
     private long _repairedAt;
     private Thread? _thread;
-    private Task _following = Task.CompletedTask;
     private Snapshot? _planned;
     private SeenIncarnation _incarnation;
     private string? _journalFailure;
@@ -76,6 +75,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _dispatcher = new GateDispatcher(ObjectNames.ShortId(nodeId));
         _staleTables = new StaleTables(ObjectNames.ShortId(nodeId));
         _filter = new AcceptFilter(ObjectNames.ShortId(nodeId));
+        _loops = new LoopGroup(time);
         _store = new RegistryLeaseStore(client, nodeId, loggers.CreateLogger<RegistryLeaseStore>());
         _notifier = new VipNotifier(loggers.CreateLogger<VipNotifier>());
         if (watchdog is not null)
@@ -127,9 +127,9 @@ internal sealed partial class FloatingVipRunner : IDisposable
         Supervisor.Guard(Name, "", RemoveStaleTables);
         Supervisor.Guard(Name, "", _dispatcher.Prune);
         _notifier.Start();
-        _following = Task.WhenAll(Supervisor.LoopAsync("vip leases", _store.RunAsync, _stop.Token, _time),
-            Supervisor.LoopAsync("vip changes", WakeAtChangesAsync, _stop.Token, _time));
-        _thread = Supervisor.Thread(Name, Loop, () => _stopping);
+        _loops.Start(_store.Loop,
+            new Loop("vip changes", Loop.UntilWoken, _wake.Set) { WakeOn = () => [_follower.Changed], MinPause = Pause });
+        _thread = Supervisor.Thread(Name, Run, () => _stopping);
         _thread.Start();
     }
 
@@ -158,10 +158,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _dispatcher.Dispose();
         _staleTables.Dispose();
         _watchdog?.Dispose();
-        _stop.Cancel();
-        _following.Wait();
+        _loops.DisposeAsync().AsTask().Wait();
         _notifier.Dispose();
-        _stop.Dispose();
     }
 
     /// <summary>Takes everything of the VIPs out of the kernel, after <see cref="Dispose"/>: the node has left the cluster.</summary>
@@ -196,18 +194,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _wake.Set();
     }
 
-    private async Task WakeAtChangesAsync(CancellationToken stop)
-    {
-        while (!stop.IsCancellationRequested)
-        {
-            var changed = _follower.Changed;
-            _wake.Set();
-            await Task.Delay(Pause, _time, stop);
-            await changed.WaitAsync(stop);
-        }
-    }
-
-    private void Loop()
+    private void Run()
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         while (!_stopping)

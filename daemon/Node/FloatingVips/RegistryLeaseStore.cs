@@ -20,7 +20,7 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
     private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(100);
     private string? _trouble;
     private readonly ConcurrentDictionary<string, SetStore> _sets = new();
-    private readonly SemaphoreSlim _wanted = new(0);
+    private readonly ChangeSignal _wanted = new();
     private long _incarnation;
     private long? _after;
 
@@ -31,29 +31,25 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
     public ILeaseStore For(string set, Func<IReadOnlyList<IPAddress>> sources, Func<IReadOnlyList<IPAddress>> addresses) =>
         new SetStore(this, set, sources, addresses);
 
-    /// <summary>Follows the leases for as long as anybody wants them, until cancelled.</summary>
-    public async Task RunAsync(CancellationToken cancellation)
+    /// <summary>Follows the leases for as long as anybody wants them.</summary>
+    public Loop Loop => new("vip leases", TryFollowAsync) { WakeOn = () => [_wanted.Next] };
+
+    private async Task<TimeSpan> TryFollowAsync(CancellationToken cancellation)
     {
-        while (!cancellation.IsCancellationRequested)
+        if (_sets.IsEmpty)
+            return Loop.UntilWoken;
+        try
         {
-            if (_sets.IsEmpty)
-            {
-                await _wanted.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                continue;
-            }
-            try
-            {
-                await FollowAsync(cancellation);
-            }
-            catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or OperationCanceledException)
-            {
-                // Once per change of reason: managers may be gone for hours.
-                if (!cancellation.IsCancellationRequested && _trouble != e.Reason())
-                    Log.Lost(logger, e.Reason());
-                _trouble = e.Reason();
-            }
-            await Task.Delay(Retry, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await FollowAsync(cancellation);
         }
+        catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or OperationCanceledException)
+        {
+            // Once per change of reason: managers may be gone for hours.
+            if (!cancellation.IsCancellationRequested && _trouble != e.Reason())
+                Log.Lost(logger, e.Reason());
+            _trouble = e.Reason();
+        }
+        return Retry;
     }
 
     private async Task FollowAsync(CancellationToken cancellation)
@@ -138,7 +134,7 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
         {
             (_lease, _bid) = (lease, bid);
             store._sets[set] = this;
-            store._wanted.Release();
+            store._wanted.Set();
             return this;
         }
 

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.FloatingVips;
@@ -20,7 +21,8 @@ internal sealed class TakeoverPrograms(TimeProvider time) : IDisposable
     /// <summary>The action of the event for a failed run.</summary>
     public const string Failed = "takeover-failed";
 
-    private const int MaxOutput = 200, MaxDelaySeconds = 10;
+    private const int MaxOutput = 200;
+    private static readonly Backoff Retry = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(10));
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30), OutputTimeout = TimeSpan.FromMilliseconds(200);
     private readonly ConcurrentDictionary<string, Job> _jobs = new();
 
@@ -86,8 +88,7 @@ internal sealed class TakeoverPrograms(TimeProvider time) : IDisposable
             _run = null;
         }
 
-        // 1, 2, 4, 8, 10, 10, ... seconds.
-        private TimeSpan Delay => TimeSpan.FromSeconds(Math.Min(MaxDelaySeconds, 1 << Math.Clamp(_failures - 1, 0, 4)));
+        private TimeSpan Delay => Retry.AfterFailures(_failures);
 
         private void Start(Tenure tenure, Action<string, string> record)
         {

@@ -31,14 +31,14 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
     private readonly HealthProber _prober;
     private readonly ServerWatch _processes;
 
-    // Never disposed, since it holds nothing: a check that ends late may still release it.
-    private readonly SemaphoreSlim _report = new(0);
+    private readonly ChangeSignal _report = new();
     private readonly Lock _gate = new();
     private ProbeTasks _tasks = new() { Version = -1 };
     private IReadOnlyList<PassiveSign> _signs = [];
     private Dictionary<string, int>? _ipVersions;
     private string? _trouble;
     private bool _distrusted;
+    private long _fullReportAt, _reportedRevision = -1;
 
     /// <param name="flows">Live flows from this node to endpoints that are being drained, and the revision they were counted by.</param>
     public HealthAgent(
@@ -50,7 +50,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         _logger = loggers.CreateLogger<HealthAgent>();
         _processes = new ServerWatch(id => _prober!.ProcessEnded(id), id => _prober!.Touch(id), time);
         _prober = new HealthProber(time, loggers.CreateLogger<HealthProber>()) { IsWatched = _processes.IsWatched };
-        Paths = new OverlayProber(nodeId, () => follower.Committed, time);
+        Paths = new OverlayProber(nodeId, () => follower.Committed);
         _prober.Changed += Wake;
         _prober.Passed += _processes.Look;
         // What the kernel does not have yet is not probed: it would fail for no fault of the endpoint.
@@ -62,22 +62,20 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
 
     public OverlayProber Paths { get; }
 
-    public IEnumerable<Task> Start(CancellationToken cancellation)
+    public void Start(LoopGroup loops)
     {
+        var families = new ListeningFamilies(_nodeId, _time);
+        loops.Start(
+            _processes.Loop,
+            Paths.Loop,
+            new Loop("health reports", ReportAsync) { WakeOn = () => [_report.Next], FirstWait = FullReportInterval(0) },
+            new Loop("probes asked for", TimeSpan.Zero, FollowTasksAsync),
+            new Loop("draining flows", CountFlows) { WakeOn = () => [_follower.Changed], MinPause = FlowsEvery },
+            Loop.Every("passive signs", SignsEvery, ReadSigns),
+            new Loop("listening address families", stop => ReadFamiliesAsync(families, stop)) { WakeOn = () => [_follower.Changed] },
+            new HeldEndpoints(_nodeId, _registry, _follower, Standing, _events, _time, _logger).Loop);
         _prober.Start();
         _processes.Start();
-        var held = new HeldEndpoints(_nodeId, _registry, _follower, Standing, _events, _time, _logger);
-        return
-        [
-            Supervisor.LoopAsync("process search", _processes.RunAsync, cancellation, _time),
-            Supervisor.LoopAsync("overlay paths", Paths.RunAsync, cancellation, _time),
-            Supervisor.LoopAsync("health reports", ReportAsync, cancellation, _time),
-            Supervisor.LoopAsync("probes asked for", FollowTasksAsync, cancellation, _time),
-            Supervisor.LoopAsync("draining flows", CountFlowsAsync, cancellation, _time),
-            Supervisor.LoopAsync("passive signs", ReadSignsAsync, cancellation, _time),
-            Supervisor.LoopAsync("listening address families", ReadFamiliesAsync, cancellation, _time),
-            Supervisor.LoopAsync("held endpoints", held.RunAsync, cancellation, _time),
-        ];
     }
 
     /// <summary>The application's own word about an endpoint of this node.</summary>
@@ -144,11 +142,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         _prober.Dispose();
     }
 
-    private void Wake()
-    {
-        if (_report.CurrentCount == 0)
-            _report.Release();
-    }
+    private void Wake() => _report.Set();
 
     private void Replan()
     {
@@ -178,58 +172,53 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         Replan();
     }
 
-    private async Task ReportAsync(CancellationToken cancellation)
+    private async Task<TimeSpan> ReportAsync(CancellationToken cancellation)
     {
-        var (fullAt, reportedRevision) = (0L, -1L);
-        while (!cancellation.IsCancellationRequested)
+        await Task.Delay(Together, _time, cancellation);
+        var (targets, silent, distrusted) = _prober.Trust();
+        Say(distrusted, targets, silent);
+        var full = _fullReportAt == 0 || _time.GetElapsedTime(_fullReportAt) >= FullReportInterval(targets);
+        var (revision, flows) = _flows();
+        var report = new HealthReport
         {
-            var (targets, silent, distrusted) = _prober.Trust();
-            await _report.WaitAsync(FullReportInterval(targets), cancellation);
-            await Task.Delay(Together, _time, cancellation);
-            (targets, silent, distrusted) = _prober.Trust();
-            Say(distrusted, targets, silent);
-            var full = fullAt == 0 || _time.GetElapsedTime(fullAt) >= FullReportInterval(targets);
-            var (revision, flows) = _flows();
-            var report = new HealthReport
-            {
-                NodeId = _nodeId,
-                Full = full,
-                Targets = targets,
-                Silent = silent,
-                Distrusted = distrusted,
-                Standings = _prober.Standings(full),
-                Signs = Volatile.Read(ref _signs),
-                MissingIpVersions = Interlocked.Exchange(ref _ipVersions, null),
-                Flows = flows,
-                FlowsRevision = revision,
-            };
-            // An empty report is skipped, unless a drain waits to hear that this node has no connections.
-            if (!full && report.Standings.Count == 0 && flows.Count == 0 && report.Signs.Count == 0 && report.MissingIpVersions is null
-                && (revision == reportedRevision || !IsAnyDraining()))
-                continue;
-            try
-            {
-                using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-                timeout.CancelAfter(CallTimeout);
-                Take(await _registry.ReportHealthAsync(report, timeout.Token));
-                reportedRevision = revision;
-                if (full)
-                    fullAt = _time.GetTimestamp();
-                _trouble = null;
-            }
-            catch (Exception e) when (e is RegistryException or HttpRequestException or IOException or OperationCanceledException
-                && !cancellation.IsCancellationRequested)
-            {
-                HealthMetrics.ReportsLost.Add(1);
-                if (_trouble != e.Reason())
-                    Log.NotReported(_logger, e.Reason());
-                _trouble = e.Reason();
-                // Whoever answers next may know nothing: everything is said again.
-                fullAt = 0;
-                await Task.Delay(Retry, _time, cancellation);
-                Wake();
-            }
+            NodeId = _nodeId,
+            Full = full,
+            Targets = targets,
+            Silent = silent,
+            Distrusted = distrusted,
+            Standings = _prober.Standings(full),
+            Signs = Volatile.Read(ref _signs),
+            MissingIpVersions = Interlocked.Exchange(ref _ipVersions, null),
+            Flows = flows,
+            FlowsRevision = revision,
+        };
+        // An empty report is skipped, unless a drain waits to hear that this node has no connections.
+        if (!full && report.Standings.Count == 0 && flows.Count == 0 && report.Signs.Count == 0 && report.MissingIpVersions is null
+            && (revision == _reportedRevision || !IsAnyDraining()))
+            return FullReportInterval(targets);
+        try
+        {
+            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            timeout.CancelAfter(CallTimeout);
+            Take(await _registry.ReportHealthAsync(report, timeout.Token));
+            _reportedRevision = revision;
+            if (full)
+                _fullReportAt = _time.GetTimestamp();
+            _trouble = null;
         }
+        catch (Exception e) when (e is RegistryException or HttpRequestException or IOException or OperationCanceledException
+            && !cancellation.IsCancellationRequested)
+        {
+            HealthMetrics.ReportsLost.Add(1);
+            if (_trouble != e.Reason())
+                Log.NotReported(_logger, e.Reason());
+            _trouble = e.Reason();
+            // Whoever answers next may know nothing: everything is said again.
+            _fullReportAt = 0;
+            await Task.Delay(Retry, _time, cancellation);
+            Wake();
+        }
+        return FullReportInterval(targets);
     }
 
     /// <summary>What changes is reported at once; this is how often the rest is repeated for a manager that does not know it.</summary>
@@ -251,74 +240,51 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
 
     private async Task FollowTasksAsync(CancellationToken cancellation)
     {
-        while (!cancellation.IsCancellationRequested)
+        try
         {
-            try
-            {
-                using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-                timeout.CancelAfter(PollTimeout);
-                Take(await _registry.WaitForProbeTasksAsync(_nodeId, Volatile.Read(ref _tasks).Version, timeout.Token));
-            }
-            catch (Exception e) when (e is RegistryException or HttpRequestException or IOException or OperationCanceledException
-                && !cancellation.IsCancellationRequested)
-            {
-                await Task.Delay(Retry, _time, cancellation);
-            }
+            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            timeout.CancelAfter(PollTimeout);
+            Take(await _registry.WaitForProbeTasksAsync(_nodeId, Volatile.Read(ref _tasks).Version, timeout.Token));
+        }
+        catch (Exception e) when (e is RegistryException or HttpRequestException or IOException or OperationCanceledException
+            && !cancellation.IsCancellationRequested)
+        {
+            await Task.Delay(Retry, _time, cancellation);
         }
     }
 
     /// <summary>Every look is told, also the first that shows nothing any more.</summary>
-    private async Task ReadSignsAsync(CancellationToken cancellation)
+    private void ReadSigns()
     {
-        while (!cancellation.IsCancellationRequested)
-        {
-            await Task.Delay(SignsEvery, _time, cancellation);
-            var before = Volatile.Read(ref _signs);
-            if (before.Count == 0 && !HealthTargets.EjectingServices(_follower.Current).Any())
-                continue;
-            var signs = await Task.Run(() => PassiveSigns.Read(_follower.Current, _nodeId), cancellation);
-            Volatile.Write(ref _signs, signs);
-            if (before.Count + signs.Count > 0)
-                Wake();
-        }
+        var before = Volatile.Read(ref _signs);
+        if (before.Count == 0 && !HealthTargets.EjectingServices(_follower.Current).Any())
+            return;
+        var signs = PassiveSigns.Read(_follower.Current, _nodeId);
+        Volatile.Write(ref _signs, signs);
+        if (before.Count + signs.Count > 0)
+            Wake();
     }
 
-    private async Task ReadFamiliesAsync(CancellationToken cancellation)
+    private async Task<TimeSpan> ReadFamiliesAsync(ListeningFamilies families, CancellationToken cancellation)
     {
-        var families = new ListeningFamilies(_nodeId, _time);
-        while (!cancellation.IsCancellationRequested)
+        await Task.Delay(ListeningFamilies.Often, _time, cancellation);
+        if (families.Read(_follower.Current) is { Count: > 0 } differences)
         {
-            var changed = _follower.Changed;
-            await Task.Delay(ListeningFamilies.Often, _time, cancellation);
-            if (await Task.Run(() => families.Read(_follower.Current), cancellation) is { Count: > 0 } differences)
-            {
-                Volatile.Write(ref _ipVersions, differences);
-                Wake();
-            }
-            if (!families.HasNewBackends)
-                await changed.WaitAsync(ListeningFamilies.Seldom, _time, cancellation)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Volatile.Write(ref _ipVersions, differences);
+            Wake();
         }
+        return families.HasNewBackends ? TimeSpan.Zero : ListeningFamilies.Seldom;
     }
 
     /// <summary>While something is drained, flows are counted often: somebody waits for the last to end.</summary>
-    private async Task CountFlowsAsync(CancellationToken cancellation)
+    private TimeSpan CountFlows()
     {
-        while (!cancellation.IsCancellationRequested)
-        {
-            var changed = _follower.Changed;
-            if (_flows().Flows.Count == 0 && !IsAnyDraining())
-            {
-                // Nothing is drained until the registry says otherwise.
-                await changed.WaitAsync(cancellation);
-            }
-            else
-            {
-                _reconciler.Wake();
-                Wake();
-            }
-            await Task.Delay(FlowsEvery, _time, cancellation);
-        }
+        // Nothing is drained until the registry says otherwise.
+        if (_flows().Flows.Count == 0 && !IsAnyDraining())
+            return Loop.UntilWoken;
+        _reconciler.Wake();
+        Wake();
+        return TimeSpan.Zero;
     }
 
     private bool IsAnyDraining() =>

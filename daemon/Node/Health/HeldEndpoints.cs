@@ -3,6 +3,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Health;
 
@@ -19,14 +20,7 @@ internal sealed partial class HeldEndpoints(string nodeId, RegistryClient regist
     private readonly HashSet<string> _reasserted = [];
     private long _heldSince = time.GetTimestamp();
 
-    public async Task RunAsync(CancellationToken cancellation)
-    {
-        while (!cancellation.IsCancellationRequested)
-        {
-            await Task.Delay(Interval, time, cancellation);
-            await ReconcileAsync(cancellation);
-        }
-    }
+    public Loop Loop => new("held endpoints", Interval, ReconcileAsync) { FirstWait = Interval };
 
     public async Task ReconcileAsync(CancellationToken cancellation)
     {

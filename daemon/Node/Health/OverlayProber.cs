@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Health;
 
@@ -11,7 +12,7 @@ namespace OverlayNet.Daemon.Health;
 /// Finds the nodes whose backends this node cannot reach through the overlay. A backend is checked by its own node, and heartbeats use the
 /// underlay, so neither shows a blocked tunnel. The result only goes into the health summary, and moves no traffic.
 /// </summary>
-internal sealed class OverlayProber(string nodeId, Func<Snapshot> current, TimeProvider time)
+internal sealed class OverlayProber(string nodeId, Func<Snapshot> current)
 {
     // The other node's kernel refuses a connection to the discard port, which is answer enough.
     private const int Port = 9, MaxSample = 16, FailuresToReport = 8;
@@ -25,16 +26,15 @@ internal sealed class OverlayProber(string nodeId, Func<Snapshot> current, TimeP
     /// <summary>Each as <see cref="NodeObservations.PathTo"/> names it.</summary>
     public IEnumerable<string> Broken => _failures.Where(path => path.Value >= FailuresToReport).Select(path => path.Key);
 
-    public async Task RunAsync(CancellationToken stop)
+    public Loop Loop => new("overlay paths", ProbeSampleAsync) { FirstWait = Period };
+
+    private async Task<TimeSpan> ProbeSampleAsync(CancellationToken stop)
     {
-        while (true)
-        {
-            await Task.Delay(_failures.IsEmpty ? Period : RetryPause, time, stop);
-            var paths = Paths(current()).OrderBy(path => !_failures.ContainsKey(path.Id)).Take(_failures.Count + MaxSample).ToList();
-            var failed = await Task.WhenAll(paths.Select(path => FailsAsync(path, stop)));
-            _failures = paths.Where((_, i) => failed[i])
-                .ToImmutableDictionary(path => path.Id, path => _failures.GetValueOrDefault(path.Id) + 1);
-        }
+        var paths = Paths(current()).OrderBy(path => !_failures.ContainsKey(path.Id)).Take(_failures.Count + MaxSample).ToList();
+        var failed = await Task.WhenAll(paths.Select(path => FailsAsync(path, stop)));
+        _failures = paths.Where((_, i) => failed[i])
+            .ToImmutableDictionary(path => path.Id, path => _failures.GetValueOrDefault(path.Id) + 1);
+        return _failures.IsEmpty ? Period : RetryPause;
     }
 
     /// <summary>For each node with backends, one shared network with encryption and one without, in random order.</summary>

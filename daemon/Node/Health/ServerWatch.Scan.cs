@@ -114,9 +114,7 @@ internal sealed partial class ServerWatch
             unheard = watch is { Answered: true, Tries: 0, Port: not 0 } && !sure && look.Listeners.Count == 0;
             (watch.Sure, watch.Looked, watch.Wanted, watch.Listeners) = (sure, true, false, look.Listeners);
             var wait = sure ? (watch.Port == 0 ? LookAgain : Rarely)
-                : watch.Answered
-                    ? TimeSpan.FromTicks(Math.Min(FirstRetry.Ticks << Math.Min(watch.Tries, 10), Rarely.Ticks))
-                    : TimeSpan.Zero;
+                : watch.Answered ? Retry.AfterFailures(watch.Tries + 1) : TimeSpan.Zero;
             watch.Tries = sure || !watch.Answered ? 0 : watch.Tries + 1;
             watch.NextAt = _time.GetTimestamp() + (long)(wait.TotalSeconds * _time.TimestampFrequency);
             watch.Answered = false;

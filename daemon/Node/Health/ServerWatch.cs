@@ -1,5 +1,6 @@
 using OverlayNet.Daemon.Health.Probers;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Health;
 
@@ -15,11 +16,12 @@ namespace OverlayNet.Daemon.Health;
 internal sealed partial class ServerWatch : IDisposable
 {
     private const int MaxOfEndpoint = 64;
-    private static readonly TimeSpan FirstRetry = TimeSpan.FromSeconds(1), LookAgain = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan LookAgain = TimeSpan.FromSeconds(15);
 
     // A listener has a holder that is watched, whose end would be told: nothing can be missed in the meantime. Nor is much to be hoped for
     // where nobody was found again and again, and looking into all processes of a host is dear.
     private static readonly TimeSpan Rarely = TimeSpan.FromSeconds(60);
+    private static readonly Backoff Retry = new(TimeSpan.FromSeconds(1), Rarely);
     private readonly ProcessWatch _processEnds;
     private readonly Action<string> _ended;
     private readonly Action<string> _changed;
@@ -28,8 +30,7 @@ internal sealed partial class ServerWatch : IDisposable
     private readonly Dictionary<string, Watch> _watches = [];
     private readonly Dictionary<int, HashSet<string>> _processes = [];
 
-    // Never disposed, since it holds nothing: a check that ends late may still release it.
-    private readonly SemaphoreSlim _wake = new(0);
+    private readonly ChangeSignal _wake = new();
 
     /// <param name="ended">A process of the endpoint has ended, or who listened for it has gone unseen.</param>
     /// <param name="changed"><see cref="IsWatched"/> says otherwise than before.</param>
@@ -54,23 +55,21 @@ internal sealed partial class ServerWatch : IDisposable
             return _watches.GetValueOrDefault(endpointId) is { Sure: true };
     }
 
-    /// <summary>Looks for processes until cancelled; one pass over /proc serves all endpoints that wait for it.</summary>
-    public async Task RunAsync(CancellationToken cancellation)
+    /// <summary>Looks for processes; one pass over /proc serves all endpoints that wait for it.</summary>
+    public Loop Loop => new("process search", Loop.UntilWoken, SearchAsync) { WakeOn = () => [_wake.Next] };
+
+    private async Task SearchAsync(CancellationToken cancellation)
     {
-        while (!cancellation.IsCancellationRequested)
-        {
-            await _wake.WaitAsync(cancellation);
-            var begun = _time.GetTimestamp();
-            List<Watch> wanted;
-            lock (_gate)
-                wanted = [.. _watches.Values.Where(watch => watch.Wanted)];
-            if (wanted.Count == 0)
-                continue;
-            // A thread of its own: it goes from namespace to namespace.
-            await Task.Run(() => NetworkNamespace.RunOnThread(() => Scan(wanted)), cancellation);
-            // Many that begin together must not cost more than a tenth of a processor.
-            await Task.Delay(_time.GetElapsedTime(begun) * 9, _time, cancellation);
-        }
+        var begun = _time.GetTimestamp();
+        List<Watch> wanted;
+        lock (_gate)
+            wanted = [.. _watches.Values.Where(watch => watch.Wanted)];
+        if (wanted.Count == 0)
+            return;
+        // A thread of its own: it goes from namespace to namespace.
+        await Task.Run(() => NetworkNamespace.RunOnThread(() => Scan(wanted)), cancellation);
+        // Many that begin together must not cost more than a tenth of a processor.
+        await Task.Delay(_time.GetElapsedTime(begun) * 9, _time, cancellation);
     }
 
     public void Forget(IReadOnlySet<string> endpointsThatStay)
@@ -100,8 +99,7 @@ internal sealed partial class ServerWatch : IDisposable
                 return;
             (watch.Wanted, watch.Answered) = (true, watch.Answered | passed);
         }
-        if (_wake.CurrentCount == 0)
-            _wake.Release();
+        _wake.Set();
     }
 
     private void Drop(string endpoint)

@@ -1,4 +1,5 @@
 using System.Text;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Sync;
 
@@ -11,7 +12,7 @@ namespace OverlayNet.Daemon.Sync;
 /// <param name="preferred">Goes before all others: a manager's agent works with its own node. Null: none.</param>
 public sealed class ManagerSelector(Func<IReadOnlyList<Uri>> managers, string clientId, Func<Uri?> preferred, TimeProvider time)
 {
-    private static readonly TimeSpan FirstRest = TimeSpan.FromSeconds(1), LastRest = TimeSpan.FromSeconds(30);
+    private static readonly Backoff Quarantine = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(30));
     private readonly Dictionary<Uri, (long Until, TimeSpan Length)> _quarantined = [];
     private readonly HashSet<Uri> _outdated = [];
     private readonly Lock _gate = new();
@@ -54,8 +55,7 @@ public sealed class ManagerSelector(Func<IReadOnlyList<Uri>> managers, string cl
         {
             if (isOutdated)
                 _outdated.Add(manager);
-            var rest = _quarantined.TryGetValue(manager, out var known) ? known.Length * 2 : FirstRest;
-            rest = rest > LastRest ? LastRest : rest;
+            var rest = Quarantine.After(_quarantined.GetValueOrDefault(manager).Length);
             // Jitter: agents must not all come back in the same moment.
             _quarantined[manager] =
                 (time.GetTimestamp() + (long)(rest.TotalSeconds * (0.75 + (Random.Shared.NextDouble() / 2)) * time.TimestampFrequency),

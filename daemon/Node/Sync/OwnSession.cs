@@ -4,6 +4,7 @@ using System.Text.Json.Serialization;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Sync;
 
@@ -35,7 +36,7 @@ public sealed partial class OwnSession
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly Lock _gate = new();
-    private TaskCompletionSource _decided = NewSignal();
+    private readonly ChangeSignal _decided = new();
     private SessionRecord _left;
     private volatile NodeSession _claim;
     private volatile bool _isConfirmed;
@@ -87,14 +88,7 @@ public sealed partial class OwnSession
     public string? Problem { get; private set; }
 
     /// <summary>Completes when managers have said something else than before.</summary>
-    public Task Decided
-    {
-        get
-        {
-            lock (_gate)
-                return _decided.Task;
-        }
-    }
+    public Task Decided => _decided.Next;
 
     /// <summary>Before anything is written in the node's name. Waits for the first heartbeat's answer, and a little for the end of a run
     /// before this one.</summary>
@@ -130,7 +124,7 @@ public sealed partial class OwnSession
         if (answer.Session is { } number && (_left.Number != number || _left.Place != Claim.Place))
             Save(new SessionRecord { Number = number, Place = Claim.Place });
         if (isNews)
-            Tell();
+            _decided.Set();
     }
 
     /// <summary>A heartbeat was refused, or nobody was there to take it.</summary>
@@ -148,18 +142,10 @@ public sealed partial class OwnSession
         if (IsOfIdentity(refusal))
             _isConfirmed = false;
         _refusal = refusal;
-        Tell();
+        _decided.Set();
     }
 
     private static bool IsOfIdentity(RegistryException refusal) => refusal.Error.Code is Refuse.IdentityInUse or Refuse.IdentityCopied;
-
-    private void Tell()
-    {
-        TaskCompletionSource decided;
-        lock (_gate)
-            (decided, _decided) = (_decided, NewSignal());
-        decided.SetResult();
-    }
 
     private SessionRecord Load()
     {
@@ -191,8 +177,6 @@ public sealed partial class OwnSession
             Log.NotSaved(_logger, _file, e.Reason());
         }
     }
-
-    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private static partial class Log
     {

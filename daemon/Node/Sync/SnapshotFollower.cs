@@ -22,7 +22,7 @@ public sealed partial class SnapshotFollower(
 
     // Heartbeats come each second; a stream silent for longer is dead although its connection may not know it.
     private static readonly TimeSpan Silence = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan FirstRetry = TimeSpan.FromMilliseconds(50), LastRetry = TimeSpan.FromSeconds(2);
+    private static readonly Backoff Reconnect = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(2));
     private static readonly TimeSpan SaveDelay = TimeSpan.FromMilliseconds(200);
 
     // The whole is written each time: a large registry that changes often must not keep the processor busy with that. 5 s at 50,000.
@@ -38,10 +38,11 @@ public sealed partial class SnapshotFollower(
     // What managers say; _current is that, what is held, and the local changes.
     private Snapshot _registry = Snapshot.Empty;
     private ImmutableDictionary<string, Endpoint> _held = ImmutableDictionary<string, Endpoint>.Empty;
-    private TaskCompletionSource _changed = NewSignal();
-    private readonly TaskCompletionSource _confirmed = NewSignal();
+    private readonly ChangeSignal _changed = new();
+    private readonly TaskCompletionSource _confirmed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly long _made = time.GetTimestamp();
     private long _lastContact;
+    private TimeSpan _retry;
     private (long Incarnation, AssertResponse? Answer) _asserted;
     private volatile bool _mustReport;
     private Snapshot? _saved;
@@ -94,14 +95,7 @@ public sealed partial class SnapshotFollower(
     public Task Confirmed => _confirmed.Task;
 
     /// <summary>Completes at the next change.</summary>
-    public Task Changed
-    {
-        get
-        {
-            lock (_gate)
-                return _changed.Task;
-        }
-    }
+    public Task Changed => _changed.Next;
 
     /// <summary>Reads the file of the run before.</summary>
     public void Load()
@@ -180,37 +174,30 @@ public sealed partial class SnapshotFollower(
         }
     }
 
-    /// <summary>Follows until cancelled.</summary>
-    public Task RunAsync(CancellationToken cancellation) =>
-        Task.WhenAll(Supervisor.LoopAsync(Name, FollowAsync, cancellation, time),
-            Supervisor.LoopAsync("snapshot file", SaveChangesAsync, cancellation, time));
+    /// <summary>Follow the managers, and save what they send.</summary>
+    public Loop[] Loops => [new(Name, FollowAsync), Loop.Endless("snapshot file", SaveChangesAsync)];
 
-    private async Task FollowAsync(CancellationToken cancellation)
+    private async Task<TimeSpan> FollowAsync(CancellationToken cancellation)
     {
-        var retry = FirstRetry;
-        while (!cancellation.IsCancellationRequested)
+        var before = Volatile.Read(ref _lastContact);
+        try
         {
-            var before = Volatile.Read(ref _lastContact);
-            try
-            {
-                await FollowOnceAsync(cancellation);
-            }
-            catch (Exception e) when (e is RegistryException or IOException or HttpRequestException
-                || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
-            {
-                DaemonInstruments.StreamEvents.Add(1, DaemonInstruments.Tag("event", "lost"));
-                Log.Lost(logger, Current.Revision, e.Reason());
-            }
-            catch
-            {
-                _wantsWhole = true;
-                throw;
-            }
-            retry = Volatile.Read(ref _lastContact) != before ? FirstRetry : TimeSpan.FromTicks(Math.Min(retry.Ticks * 2, LastRetry.Ticks));
-            // Jitter, so that a manager's return is not met by every agent at once.
-            await Task.Delay(retry * (0.5 + Random.Shared.NextDouble()), time, cancellation)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await FollowOnceAsync(cancellation);
         }
+        catch (Exception e) when (e is RegistryException or IOException or HttpRequestException
+            || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
+        {
+            DaemonInstruments.StreamEvents.Add(1, DaemonInstruments.Tag("event", "lost"));
+            Log.Lost(logger, Current.Revision, e.Reason());
+        }
+        catch
+        {
+            _wantsWhole = true;
+            throw;
+        }
+        _retry = Volatile.Read(ref _lastContact) != before ? Reconnect.Min : Reconnect.After(_retry);
+        // Jitter, so that a manager's return is not met by every agent at once.
+        return _retry * (0.5 + Random.Shared.NextDouble());
     }
 
     private async Task FollowOnceAsync(CancellationToken cancellation)
@@ -315,7 +302,6 @@ public sealed partial class SnapshotFollower(
     /// <param name="held">Null: unchanged.</param>
     private void Publish(Snapshot registry, ImmutableDictionary<string, Endpoint>? held = null)
     {
-        TaskCompletionSource changed;
         lock (_gate)
         {
             _registry = registry = Twinned(registry);
@@ -323,10 +309,8 @@ public sealed partial class SnapshotFollower(
             var local = _local;
             Volatile.Write(ref _current, new(() => local().ApplyTo(registry.With([.. held.Values]))));
             Synced = true;
-            changed = _changed;
-            _changed = NewSignal();
         }
-        changed.SetResult();
+        _changed.Set();
     }
 
     private Snapshot Twinned(Snapshot registry) =>
@@ -362,8 +346,6 @@ public sealed partial class SnapshotFollower(
             await changed.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
-
-    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private static partial class Log
     {

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
@@ -24,8 +25,10 @@ internal sealed partial class ContainerFollower(
     private readonly Dictionary<string, (TrackedContainer Container, long UsedAt)> _containers = [];
     private readonly ConcurrentDictionary<string, string> _problems = new();
 
-    // By endpoint id: when it was first seen awaiting its inspection. Only WatchEndpointsAsync uses it.
+    // By endpoint id: when it was first seen awaiting its inspection. Only the loop uses it.
     private Dictionary<string, long> _waitingSince = [];
+    private Dictionary<string, Endpoint> _seen = [];
+    private ImmutableDictionary<string, Service>? _seenServices;
     private long _inspectedAt = time.GetTimestamp();
 
     /// <summary>Settings of containers that could not be applied.</summary>
@@ -94,37 +97,32 @@ internal sealed partial class ContainerFollower(
         return complete;
     }
 
-    /// <summary>Reacts to changes of endpoints and services, and to an outage of the runtime's API, until the daemon stops.</summary>
-    public async Task WatchEndpointsAsync()
+    /// <summary>Reacts to changes of endpoints and services, and to an outage of the runtime's API.</summary>
+    public Loop Loop => new($"{name} endpoints", _ => FollowEndpointsAsync()) { WakeOn = () => [agent.Follower.Changed] };
+
+    private async Task<TimeSpan> FollowEndpointsAsync()
     {
-        var (seen, services) = (new Dictionary<string, Endpoint>(), agent.Follower.Current.Services);
-        while (true)
+        var services = agent.Follower.Current.Services;
+        var current = endpoints.All.ToDictionary(endpoint => endpoint.Id);
+        foreach (var endpoint in current.Values)
         {
-            var changed = agent.Follower.Changed;
-            var currentServices = agent.Follower.Current.Services;
-            var current = endpoints.All.ToDictionary(endpoint => endpoint.Id);
-            foreach (var endpoint in current.Values)
+            var isNew = !_seen.TryGetValue(endpoint.Id, out var before) || before.CreatedAtUnixMs != endpoint.CreatedAtUnixMs;
+            if (isNew)
             {
-                var isNew = !seen.TryGetValue(endpoint.Id, out var before) || before.CreatedAtUnixMs != endpoint.CreatedAtUnixMs;
-                if (isNew)
-                {
-                    _waitingSince.Remove(endpoint.Id);
-                    connection.RetryNow();
-                }
-                if (endpoints.ContainerOf(endpoint) is not { } id)
-                    continue;
-                if (isNew && connection.Api.Exists)
-                    Refresh(id);
-                else if (!ReferenceEquals(before, endpoint) || services != currentServices)
-                    Apply(id);
+                _waitingSince.Remove(endpoint.Id);
+                connection.RetryNow();
             }
-            (seen, services) = (current, currentServices);
-            var held = current.Values.Where(endpoint => RuntimeStates.Of(endpoint) != RuntimeState.Running).ToList();
-            await ReleaseDuringOutageAsync(held);
-            await changed.WaitAsync(held.Count > 0 ? OutageCheckPeriod : Timeout.InfiniteTimeSpan, time, stop)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            stop.ThrowIfCancellationRequested();
+            if (endpoints.ContainerOf(endpoint) is not { } id)
+                continue;
+            if (isNew && connection.Api.Exists)
+                Refresh(id);
+            else if (!ReferenceEquals(before, endpoint) || _seenServices != services)
+                Apply(id);
         }
+        (_seen, _seenServices) = (current, services);
+        var held = current.Values.Where(endpoint => RuntimeStates.Of(endpoint) != RuntimeState.Running).ToList();
+        await ReleaseDuringOutageAsync(held);
+        return held.Count > 0 ? OutageCheckPeriod : Loop.UntilWoken;
     }
 
     private async Task<DockerContainer?> InspectAsync(string id)

@@ -2,34 +2,33 @@ using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
 /// <summary>Tells the address reserve which containers Docker has, stopped ones included, and which addresses they ask for.</summary>
-internal sealed class DockerClaims(NodeAgent agent, ContainerConnections connections, NetworkBindings bindings, TimeProvider time)
+internal sealed class DockerClaims(NodeAgent agent, ContainerConnections connections, NetworkBindings bindings)
 {
     // Connecting a stopped container to a network causes no event.
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
-    private readonly WakeSignal _due = new(time);
+    private readonly ChangeSignal _due = new();
 
     public void Refresh() => _due.Set();
 
-    public async Task RunAsync(Func<bool> isConnected, CancellationToken stop)
+    public Loop Watch(Func<bool> isConnected) =>
+        new("docker claims", Period, stop => ReportAsync(isConnected, stop)) { WakeOn = () => [_due.Next], MinPause = Pause };
+
+    private async Task ReportAsync(Func<bool> isConnected, CancellationToken stop)
     {
-        while (!stop.IsCancellationRequested)
+        try
         {
-            await _due.WaitAsync(Period, stop);
-            try
-            {
-                if (isConnected() && agent.Follower.Synced)
-                    agent.Reserve.SetDockerClaims([.. (await connections.ListAsync(stop)).Select(ClaimOf).OfType<RestartClaim>()]);
-            }
-            catch (DockerException)
-            {
-                // The last list stays in force until the event stream reconnects. DockerFollower reports the failure.
-            }
-            await Task.Delay(Pause, time, stop);
+            if (isConnected() && agent.Follower.Synced)
+                agent.Reserve.SetDockerClaims([.. (await connections.ListAsync(stop)).Select(ClaimOf).OfType<RestartClaim>()]);
+        }
+        catch (DockerException)
+        {
+            // The last list stays in force until the event stream reconnects. DockerFollower reports the failure.
         }
     }
 

@@ -20,7 +20,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
 
     /// <summary>Only events show that a container is being stopped, so those that the daemon may have missed are read again.</summary>
     private static readonly TimeSpan Replay = TimeSpan.FromMinutes(10);
-    private readonly CancellationTokenSource _stop = new();
+    private readonly LoopGroup _loops;
     private readonly Lock _publishing = new();
     private readonly NodeAgent _agent;
     private readonly NetworkMirror _mirror;
@@ -30,10 +30,10 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     private readonly RuntimeConnection _connection;
     private readonly ContainerFollower _containers;
     private readonly DockerEndpointRepair _repair;
-    private readonly WakeSignal _syncNow;
+    private readonly ChangeSignal _syncNow = new();
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
-    private Task _running = Task.CompletedTask;
+    private ImmutableDictionary<string, Network> _seenNetworks = ImmutableDictionary<string, Network>.Empty;
     private DateTimeOffset _connectedAt;
     private volatile bool _knowsAllContainers;
     private volatile string? _syncError;
@@ -43,9 +43,10 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         DefaultRouteKeeper routes, DockerClaims claims, TimeProvider time, ILogger logger)
     {
         (_agent, _mirror, _routes, _claims, _time, _logger) = (agent, mirror, routes, claims, time, logger);
+        _loops = new LoopGroup(time);
         _connection = new RuntimeConnection(Name, docker, Replay, time, logger);
         var matched = new DockerContainerEndpoints(endpoints, agent.Endpoints);
-        _containers = new ContainerFollower(Name, agent, matched, _connection, time, logger, _stop.Token)
+        _containers = new ContainerFollower(Name, agent, matched, _connection, time, logger, _loops.Stopping)
         {
             Refreshed = PublishNeighbours,
             Inspect = async (id, stop) => await docker.ContainerAsync(id, stop) is { } container
@@ -54,7 +55,6 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         };
         _bindings = bindings;
         _repair = new DockerEndpointRepair(agent, endpoints, bindings, _containers, time, logger);
-        _syncNow = new WakeSignal(time);
     }
 
     /// <summary>What could not be done for single containers.</summary>
@@ -66,18 +66,16 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         : !_connection.IsConnected ? new("Docker API not reachable", _connection.Error ?? "not connected yet")
         : new($"connected to Docker {_version}, {_connection.LastEvent}", _syncError);
 
-    public void Start() => _running = Task.WhenAll(
-        Supervisor.LoopAsync("docker events", stop => _connection.RunAsync(() => true, OnConnected, OnEvent, stop), _stop.Token, _time),
-        Supervisor.LoopAsync(Name, SyncPeriodicallyAsync, _stop.Token, _time),
-        Supervisor.LoopAsync("docker claims", stop => _claims.RunAsync(() => _connection.IsConnected, stop), _stop.Token, _time),
-        Supervisor.LoopAsync("docker changes", WatchNetworksAsync, _stop.Token, _time),
-        Supervisor.LoopAsync("docker endpoints", _ => _containers.WatchEndpointsAsync(), _stop.Token, _time));
+    public void Start() => _loops.Start(
+        new Loop(Name, ContainerFollower.SyncPeriod, TrySyncAsync) { WakeOn = () => [_syncNow.Next] },
+        new Loop("docker changes", Loop.UntilWoken, SyncIfNetworksChanged) { WakeOn = () => [_agent.Follower.Changed] },
+        _claims.Watch(() => _connection.IsConnected),
+        _containers.Loop,
+        _connection.Watch(() => true, OnConnected, OnEvent));
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync();
-        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _stop.Dispose();
+        await _loops.DisposeAsync();
     }
 
     private async Task SyncAsync(CancellationToken stop)
@@ -109,7 +107,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         var at = DateTimeOffset.UnixEpoch.AddTicks(entry.TimeNano / TimeSpan.NanosecondsPerTick);
         // A replayed event would move the route of a container that has been running with it since.
         if (at >= _connectedAt)
-            _routes.OnEvent(entry, _stop.Token);
+            _routes.OnEvent(entry, _loops.Stopping);
         if (entry.Action is "create" or "start" or "destroy" or "connect" or "disconnect")
             _claims.Refresh();
         if (_mirror.IsAffectedBy(entry))
@@ -133,39 +131,28 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         }
     }
 
-    private async Task SyncPeriodicallyAsync(CancellationToken stop)
+    private async Task TrySyncAsync(CancellationToken stop)
     {
-        while (true)
+        if (!_connection.IsConnected || !_agent.Follower.Synced)
+            return;
+        try
         {
-            await _syncNow.WaitAsync(ContainerFollower.SyncPeriod, stop);
-            if (!_connection.IsConnected || !_agent.Follower.Synced)
-                continue;
-            try
-            {
-                await SyncAsync(stop);
-                _syncError = null;
-            }
-            catch (Exception e) when (e is DockerException or RegistryException)
-            {
-                _syncError = e.Reason();
-                Log.NotSynced(_logger, e.Reason());
-            }
+            await SyncAsync(stop);
+            _syncError = null;
+        }
+        catch (Exception e) when (e is DockerException or RegistryException)
+        {
+            _syncError = e.Reason();
+            Log.NotSynced(_logger, e.Reason());
         }
     }
 
-    private async Task WatchNetworksAsync(CancellationToken stop)
+    private void SyncIfNetworksChanged()
     {
-        var seen = ImmutableDictionary<string, Network>.Empty;
-        while (true)
-        {
-            var changed = _agent.Follower.Changed;
-            if (_agent.Follower.Current.Networks is var networks && networks != seen)
-            {
-                seen = networks;
-                _syncNow.Set();
-            }
-            await changed.WaitAsync(stop);
-        }
+        var networks = _agent.Follower.Current.Networks;
+        if (networks != _seenNetworks)
+            _syncNow.Set();
+        _seenNetworks = networks;
     }
 
     private static partial class Log

@@ -39,7 +39,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         Driver = new NetworkDriver(agent, _endpoints, Ipam, bindings, _mirror, new GatewayChoice(_api, connections),
             options.ResolverAddresses, logger);
         _follower = new DockerFollower(agent, _endpoints, _api, _mirror, bindings,
-            new DefaultRouteKeeper(_endpoints, connections, bindings, logger), new DockerClaims(agent, connections, bindings, time), time,
+            new DefaultRouteKeeper(_endpoints, connections, bindings, logger), new DockerClaims(agent, connections, bindings), time,
             logger);
     }
 

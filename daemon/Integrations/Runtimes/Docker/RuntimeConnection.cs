@@ -1,3 +1,5 @@
+using OverlayNet.Kernel.Loops;
+
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
 /// <summary>Keeps a runtime's event stream open, and knows whether the runtime's API is reachable.</summary>
@@ -5,8 +7,9 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// <param name="replay">How far back to ask for missed events at each connection; null: not at all.</param>
 internal sealed partial class RuntimeConnection(string name, DockerApi api, TimeSpan? replay, TimeProvider time, ILogger logger)
 {
-    private static readonly TimeSpan FirstRetry = TimeSpan.FromMilliseconds(100), LastRetry = TimeSpan.FromSeconds(5);
-    private readonly WakeSignal _retryNow = new(time);
+    private static readonly Backoff Reconnect = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(5));
+    private readonly ChangeSignal _retryNow = new();
+    private TimeSpan _pause;
     private volatile bool _connected;
     private volatile string? _error;
     private long _lastEvent, _failedAt, _disconnectedAt = time.GetTimestamp();
@@ -32,33 +35,31 @@ internal sealed partial class RuntimeConnection(string name, DockerApi api, Time
 
     /// <param name="isNeeded">Whether to connect; a connection starts a socket-activated runtime service.</param>
     /// <param name="connected">Called at each connection, before the first event.</param>
-    public async Task RunAsync(Func<bool> isNeeded, Action connected, Action<DockerEvent> handle, CancellationToken stop)
+    public Loop Watch(Func<bool> isNeeded, Action connected, Action<DockerEvent> handle) =>
+        new($"{name} events", stop => ReadEventsAsync(isNeeded, connected, handle, stop)) { WakeOn = () => [_retryNow.Next] };
+
+    private async Task<TimeSpan> ReadEventsAsync(Func<bool> isNeeded, Action connected, Action<DockerEvent> handle, CancellationToken stop)
     {
-        var retry = FirstRetry;
-        while (!stop.IsCancellationRequested)
+        try
         {
-            try
+            if (api.Exists && isNeeded())
             {
-                if (api.Exists && isNeeded())
+                await foreach (var entry in api.EventsAsync(time.GetUtcNow() - replay, OnConnected, stop))
                 {
-                    await foreach (var entry in api.EventsAsync(time.GetUtcNow() - replay, OnConnected, stop))
-                    {
-                        retry = FirstRetry;
-                        Volatile.Write(ref _lastEvent, time.GetTimestamp());
-                        handle(entry);
-                    }
-                    OnLost($"{api.Product} closed the event stream");
+                    _pause = TimeSpan.Zero;
+                    Volatile.Write(ref _lastEvent, time.GetTimestamp());
+                    handle(entry);
                 }
+                OnLost($"{api.Product} closed the event stream");
             }
-            catch (DockerException e)
-            {
-                if (!e.TimedOut)
-                    Volatile.Write(ref _failedAt, time.GetTimestamp());
-                OnLost(e.Message);
-            }
-            await _retryNow.WaitAsync(retry, stop);
-            retry = TimeSpan.FromTicks(Math.Min(retry.Ticks * 2, LastRetry.Ticks));
         }
+        catch (DockerException e)
+        {
+            if (!e.TimedOut)
+                Volatile.Write(ref _failedAt, time.GetTimestamp());
+            OnLost(e.Message);
+        }
+        return _pause = Reconnect.After(_pause);
 
         void OnConnected()
         {

@@ -19,30 +19,28 @@ internal sealed class PodmanFollower : IAsyncDisposable
 
     /// <summary>podman 4 sends the event of a HEALTHCHECK before it stores the result.</summary>
     private static readonly TimeSpan HealthResultDelay = TimeSpan.FromMilliseconds(500);
-    private readonly CancellationTokenSource _stop = new();
+    private readonly LoopGroup _loops;
     private readonly NodeAgent _agent;
     private readonly DockerApi _api;
     private readonly PodmanEndpoints _endpoints;
     private readonly Pods _pods;
     private readonly RuntimeConnection _connection;
     private readonly ContainerFollower _containers;
-    private readonly WakeSignal _syncNow;
+    private readonly ChangeSignal _syncNow = new();
     private readonly TimeProvider _time;
-    private Task _running = Task.CompletedTask;
     private volatile string? _pollError;
 
     public PodmanFollower(string socket, NodeAgent agent, TimeProvider time, ILogger<PodmanFollower> logger)
     {
-        (_agent, _time) = (agent, time);
+        (_agent, _time, _loops) = (agent, time, new LoopGroup(time));
         _api = new DockerApi(socket, Name);
         _endpoints = new PodmanEndpoints(agent.Endpoints);
         _connection = new RuntimeConnection(Name, _api, replay: null, time, logger);
         _pods = new Pods(_api);
-        _containers = new ContainerFollower(Name, agent, _endpoints, _connection, time, logger, _stop.Token)
+        _containers = new ContainerFollower(Name, agent, _endpoints, _connection, time, logger, _loops.Stopping)
         {
             Inspect = _pods.InspectAsync,
         };
-        _syncNow = new WakeSignal(time);
         agent.Attachments.AddRecogniser(new AttachedContainers(_api, RuntimeLabels.PodmanContainer, time).LabelsAsync);
     }
 
@@ -51,18 +49,15 @@ internal sealed class PodmanFollower : IAsyncDisposable
 
     private string? Error => _connection.IsConnected ? _pollError : _endpoints.All.Any() ? _connection.Error : null;
 
-    public void Start() => _running = Task.WhenAll(
-        Supervisor.LoopAsync("podman events", stop => _connection.RunAsync(() => _endpoints.All.Any(), _syncNow.Set, OnEvent, stop),
-            _stop.Token, _time),
-        Supervisor.LoopAsync(Name, SyncPeriodicallyAsync, _stop.Token, _time),
-        Supervisor.LoopAsync("podman stops", PollStopsAsync, _stop.Token, _time),
-        Supervisor.LoopAsync("podman endpoints", _ => _containers.WatchEndpointsAsync(), _stop.Token, _time));
+    public void Start() => _loops.Start(
+        new Loop(Name, ContainerFollower.SyncPeriod, _ => SyncAsync()) { WakeOn = () => [_syncNow.Next] },
+        new Loop("podman stops", PollStopsAsync) { WakeOn = () => [_agent.Follower.Changed] },
+        _containers.Loop,
+        _connection.Watch(() => _endpoints.All.Any(), _syncNow.Set, OnEvent));
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync();
-        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _stop.Dispose();
+        await _loops.DisposeAsync();
         _api.Dispose();
     }
 
@@ -122,50 +117,42 @@ internal sealed class PodmanFollower : IAsyncDisposable
         if (HasEndpoints(id))
             _containers.Refresh(id);
         else if (_endpoints.All.Any())
-            _containers.RefreshFound(id, () => _pods.OwnerAsync(id, _stop.Token));
+            _containers.RefreshFound(id, () => _pods.OwnerAsync(id, _loops.Stopping));
     }
 
     private bool HasEndpoints(string id) => _endpoints.All.Any(endpoint => _endpoints.ContainerOf(endpoint) == id);
 
-    private async Task SyncPeriodicallyAsync(CancellationToken stop)
+    private async Task SyncAsync()
     {
-        while (true)
-        {
-            await _syncNow.WaitAsync(ContainerFollower.SyncPeriod, stop);
-            if (_connection.IsConnected)
-                await _containers.SyncAsync(() => Task.FromResult(_endpoints.All.Select(_endpoints.ContainerOf).OfType<string>()));
-        }
+        if (_connection.IsConnected)
+            await _containers.SyncAsync(() => Task.FromResult(_endpoints.All.Select(_endpoints.ContainerOf).OfType<string>()));
     }
 
-    private async Task PollStopsAsync(CancellationToken stop)
+    private async Task<TimeSpan> PollStopsAsync(CancellationToken stop)
     {
-        while (true)
+        if (!_endpoints.All.Any(endpoint => endpoint.ServiceId is not null && RuntimeLabels.IsFollowed(endpoint)))
         {
-            var changed = _agent.Follower.Changed;
-            if (!_endpoints.All.Any(endpoint => endpoint.ServiceId is not null && RuntimeLabels.IsFollowed(endpoint)))
-            {
-                _pollError = null;
-                await changed.WaitAsync(stop);
-                continue;
-            }
-            await Task.Delay(StopPollPeriod, _time, stop);
-            try
-            {
-                // Taken first, so that the stop does not count against a run of the container that begins during the request.
-                var askedAt = _time.GetUtcNow();
-                foreach (var container in _connection.IsConnected ? await _api.StoppingContainersAsync(stop) : [])
-                {
-                    if (HasEndpoints(container.Id))
-                        _containers.Signal(container.Id, StopSignals.Term, askedAt);
-                    else
-                        Refresh(container.Id);
-                }
-                _pollError = null;
-            }
-            catch (DockerException e)
-            {
-                _pollError = e.Message;
-            }
+            _pollError = null;
+            return Loop.UntilWoken;
         }
+        await Task.Delay(StopPollPeriod, _time, stop);
+        try
+        {
+            // Taken first, so that the stop does not count against a run of the container that begins during the request.
+            var askedAt = _time.GetUtcNow();
+            foreach (var container in _connection.IsConnected ? await _api.StoppingContainersAsync(stop) : [])
+            {
+                if (HasEndpoints(container.Id))
+                    _containers.Signal(container.Id, StopSignals.Term, askedAt);
+                else
+                    Refresh(container.Id);
+            }
+            _pollError = null;
+        }
+        catch (DockerException e)
+        {
+            _pollError = e.Message;
+        }
+        return TimeSpan.Zero;
     }
 }

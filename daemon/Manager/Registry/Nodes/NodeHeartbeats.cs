@@ -261,21 +261,19 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         }
     }
 
-    /// <summary>Marks nodes whose heartbeats have stopped, until cancelled.</summary>
-    internal async Task WatchAsync(CancellationToken stop)
+    /// <summary>Marks nodes whose heartbeats have stopped.</summary>
+    internal Loop Loop => Loop.Every("silent nodes", liveness.LookEvery, MarkUnreachableAsync);
+
+    private async Task MarkUnreachableAsync(CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(liveness.LookEvery, core.Time);
-        while (await timer.TickAsync(stop))
+        if (core.Replica.IsStale)
         {
-            if (core.Replica.IsStale)
-            {
-                liveness.ListenAgain();
-                continue;
-            }
-            foreach (var (node, silence) in liveness.Silent(core.Current.Nodes.Values.Where(n => n.State == NodeState.Ready)))
-                await MarkUnmanagedAsync(node, silence, stop);
-            await _reports.ExpireAsync(stop);
+            liveness.ListenAgain();
+            return;
         }
+        foreach (var (node, silence) in liveness.Silent(core.Current.Nodes.Values.Where(n => n.State == NodeState.Ready)))
+            await MarkUnmanagedAsync(node, silence, stop);
+        await _reports.ExpireAsync(stop);
     }
 
     private async Task MarkUnmanagedAsync(Node node, TimeSpan silence, CancellationToken stop)

@@ -1,3 +1,5 @@
+using OverlayNet.Kernel.Loops;
+
 namespace OverlayNet.Daemon.Registry.Store;
 
 /// <summary>
@@ -11,7 +13,7 @@ internal sealed class RecentLog<T>(int capacity)
 
     // Grows on demand: each copy of the registry has a log, and never appends to it.
     private readonly List<(long Revision, T Entry)> _ring = [];
-    private TaskCompletionSource _appended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ChangeSignal _appended = new();
     private int _first;
     private long _forgottenUpTo;
     private long _last;
@@ -51,16 +53,7 @@ internal sealed class RecentLog<T>(int capacity)
     }
 
     /// <summary>Wakes the readers; apart from <see cref="Append"/> so that a group of entries wakes them once.</summary>
-    public void Signal()
-    {
-        TaskCompletionSource appended;
-        lock (_lock)
-        {
-            appended = _appended;
-            _appended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        }
-        appended.TrySetResult();
-    }
+    public void Signal() => _appended.Set();
 
     /// <summary>The entries from a revision on.</summary>
     /// <param name="next">Completes when there are more.</param>
@@ -69,7 +62,7 @@ internal sealed class RecentLog<T>(int capacity)
     {
         lock (_lock)
         {
-            next = _appended.Task;
+            next = _appended.Next;
             if (fromRevision <= _forgottenUpTo)
                 return null;
             // Readers are nearly always at the end: search from there.

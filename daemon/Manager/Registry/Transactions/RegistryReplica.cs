@@ -2,6 +2,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -17,7 +18,7 @@ internal sealed partial class RegistryReplica
     private static readonly TimeSpan RetryAfterStoreError = TimeSpan.FromMilliseconds(200);
 
     private readonly ClusterRegistryOptions _options;
-    private TaskCompletionSource _advanced = NewSignal();
+    private readonly ChangeSignal _advanced = new();
     private Snapshot _current = Snapshot.Empty;
     private LeaseTable _leases = LeaseTable.Empty;
     private long _nextRevision;
@@ -54,7 +55,7 @@ internal sealed partial class RegistryReplica
     public LeaseTable Leases => Volatile.Read(ref _leases);
 
     /// <summary>Completes at the next change. Read it before <see cref="Current"/>, so that no change is missed.</summary>
-    public Task NextChange => Volatile.Read(ref _advanced).Task;
+    public Task NextChange => _advanced.Next;
 
     /// <summary>Made by <see cref="Copy"/>: transactions change only its memory.</summary>
     public bool IsCopy { get; private init; }
@@ -307,13 +308,10 @@ internal sealed partial class RegistryReplica
         Volatile.Write(ref _current, State.Snapshot);
         Volatile.Write(ref _leases, State.Leases);
         _replaced = loadedFrom ?? _replaced;
-        var advanced = Interlocked.Exchange(ref _advanced, NewSignal());
-        advanced.TrySetResult();
+        _advanced.Set();
         if (tellWatchers)
             Feed.Signal();
     }
-
-    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private static partial class Log
     {

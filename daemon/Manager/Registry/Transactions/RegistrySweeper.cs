@@ -12,28 +12,26 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
     /// <summary>How long a deletion is remembered: longer than any request can be in flight.</summary>
     private static readonly TimeSpan KeepGone = TimeSpan.FromHours(1);
 
-    public async Task RunAsync(CancellationToken stop)
+    public Loop Loop => Loop.Every("registry clean-up", SweepPeriod, SweepAsync);
+
+    private async Task SweepAsync(CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(SweepPeriod, core.Time);
-        while (await timer.TickAsync(stop))
+        try
         {
-            try
+            await FreeOrphansAsync(core, stop);
+            while ((await core.WriteAsync(ForgetFreed, stop)).Value == Draft.MaxChunk)
             {
-                await FreeOrphansAsync(core, stop);
-                while ((await core.WriteAsync(ForgetFreed, stop)).Value == Draft.MaxChunk)
-                {
-                }
-                while ((await core.WriteAsync(RemovedNames.ForgetOldest, stop)).Value == Draft.MaxChunk)
-                {
-                }
-                while ((await core.WriteAsync(ForgetGone, stop)).Value == MaxForgotten)
-                {
-                }
             }
-            catch (Exception e) when (e is RegistryException or OperationCanceledException)
+            while ((await core.WriteAsync(RemovedNames.ForgetOldest, stop)).Value == Draft.MaxChunk)
             {
-                Log.SweepPutOff(core.Logger, e.Reason());
             }
+            while ((await core.WriteAsync(ForgetGone, stop)).Value == MaxForgotten)
+            {
+            }
+        }
+        catch (Exception e) when (e is RegistryException or OperationCanceledException)
+        {
+            Log.SweepPutOff(core.Logger, e.Reason());
         }
     }
 

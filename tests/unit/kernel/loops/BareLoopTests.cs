@@ -32,6 +32,6 @@ public sealed partial class BareLoopTests
     }
 
     // A thread; a timer; what follows on a task; a call whose task is thrown away; a task that is begun and not awaited on the spot.
-    [GeneratedRegex(@"new Thread\(|\.CreateTimer\((?!_ => _events\.Writer\.TryWrite)|\.ContinueWith\(|Factory\.StartNew\(|(^|=>)\s*_ = (?!Bytes\()\w+\(|(?<!await |\) => |ValueTask<\w+>\()Task\.Run\(")]
+    [GeneratedRegex(@"new Thread\(|PeriodicTimer|\.CreateTimer\((?!_ => _events\.Writer\.TryWrite)|\.ContinueWith\(|Factory\.StartNew\(|(^|=>)\s*_ = (?!Bytes\()\w+\(|(?<!await |\) => |ValueTask<\w+>\()Task\.Run\(")]
     private static partial Regex Bare();
 }

@@ -42,7 +42,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(40);
     private static readonly TimeSpan MoveLogInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan ProbePeriod = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan FirstReturn = TimeSpan.FromSeconds(3), LastReturn = TimeSpan.FromSeconds(60);
+    private static readonly Backoff Return = new(TimeSpan.FromSeconds(3), TimeSpan.FromSeconds(60));
     private readonly EtcdClientOptions _options;
     private readonly Lock _gate = new();
     private readonly Dictionary<Uri, EtcdChannel> _channels = [];
@@ -53,7 +53,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     private Uri _home;
     private CancellationTokenSource _homeChanges = new();
     private long _leftPreferredAt;
-    private TimeSpan _returnAfter = FirstReturn;
+    private TimeSpan _returnAfter = Return.Min;
     private long _confirmedAt;
     private ulong _clusterId;
     private string _trouble = "";
@@ -113,7 +113,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     public void Start(ByteString probe, ulong clusterId)
     {
         _clusterId = clusterId;
-        _probing = Supervisor.LoopAsync("etcd members", _ => ProbeAsync(probe), _stop.Token, _options.Time);
+        _probing = new Loop("etcd members", _ => ProbeAsync(probe)) { FirstWait = NextProbe() }.RunAsync(_options.Time, _stop.Token);
     }
 
     /// <summary>A call that may be made again without harm: tried at one member after the other until the timeout ends.</summary>
@@ -219,7 +219,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
             if (member == Preferred)
             {
                 _leftPreferredAt = _options.Time.GetTimestamp();
-                _returnAfter = TimeSpan.FromTicks(Math.Min(_returnAfter.Ticks * 2, LastReturn.Ticks));
+                _returnAfter = Return.After(_returnAfter);
             }
             _home = _members[(_members.IndexOf(member) + 1) % _members.Count];
             // Without a majority every member fails in turn, many times a second.
@@ -276,22 +276,17 @@ internal sealed partial class EtcdClient : IAsyncDisposable
         source?.Dispose();
     }
 
-    private async Task ProbeAsync(ByteString key)
+    private async Task<TimeSpan> ProbeAsync(ByteString key)
     {
-        while (!_stop.IsCancellationRequested)
-        {
-            // Jitter: many clients must not come back to a member at the same moment.
-            await Task.Delay(ProbePeriod * (0.75 + (Random.Shared.NextDouble() / 2)), _options.Time, _stop.Token)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (_stop.IsCancellationRequested)
-                return;
-            var home = Home;
-            await IsFitAsync(home, key, leaveOnFailure: true);
-            await ReturnAsync(key);
-            if (_options.Discover)
-                await DiscoverAsync();
-        }
+        await IsFitAsync(Home, key, leaveOnFailure: true);
+        await ReturnAsync(key);
+        if (_options.Discover)
+            await DiscoverAsync();
+        return NextProbe();
     }
+
+    /// <summary>With jitter: many clients must not come back to a member at the same moment.</summary>
+    private static TimeSpan NextProbe() => ProbePeriod * (0.75 + (Random.Shared.NextDouble() / 2));
 
     private async Task<bool> IsFitAsync(Uri member, ByteString key, bool leaveOnFailure)
     {
@@ -333,7 +328,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
         {
             Log.Returned(_options.Logger, preferred.Authority);
             _home = preferred;
-            _returnAfter = FirstReturn;
+            _returnAfter = Return.Min;
             changed = Exchange();
         }
         Cancel(changed);

@@ -4,6 +4,7 @@ using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.UnitTests.Daemon.Sync;
+using OverlayNet.UnitTests.Kernel.Loops;
 using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
 
 namespace OverlayNet.UnitTests.Daemon.Agent;
@@ -53,8 +54,8 @@ internal sealed class LoopFixture : IAsyncDisposable
 
     public void Start()
     {
-        _running.Add(Follower.RunAsync(_stop.Token));
-        _running.Add(Parts.Committer.RunAsync(_stop.Token));
+        _running.Add(Follower.Loops.RunAsync(_stop.Token));
+        _running.Add(Parts.Committer.Loop.RunAsync(TimeProvider.System, _stop.Token));
         Reconciler.Start(_stop.Token);
     }
 

@@ -3,10 +3,10 @@ using System.Net;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel.Loops;
+using OverlayNet.UnitTests.Kernel.Loops;
 
 namespace OverlayNet.UnitTests.Daemon.Agent;
 
@@ -45,7 +45,7 @@ internal sealed class SimulatedNode(ClusterRegistry registry, string id, TimePro
         Follower = new SnapshotFollower(client, new SnapshotFile(_directory.Path), time, NullLogger<SnapshotFollower>.Instance);
         Follower.Load();
         Parts = new EndpointParts(id, _directory.Path, client, Follower, () => Link == ManagerLink.Up, time);
-        _running = Task.WhenAll(Follower.RunAsync(_stop.Token), Parts.Committer.RunAsync(_stop.Token), Parts.Reserve.RunAsync(_stop.Token));
+        _running = Follower.Loops.Concat([Parts.Committer.Loop, Parts.Reserve.Loop]).RunAsync(_stop.Token, time);
         await Eventually.True(() => Follower.Synced);
     }
 

@@ -5,6 +5,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.UnitTests.Daemon.Sync;
+using OverlayNet.UnitTests.Kernel.Loops;
 using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
 
 namespace OverlayNet.UnitTests.Daemon.Health;
@@ -31,7 +32,7 @@ public sealed class HeldEndpointsTests : IAsyncLifetime
 
     public async Task InitializeAsync()
     {
-        _following = _follower.RunAsync(_stop.Token);
+        _following = _follower.Loops.RunAsync(_stop.Token);
         var stream = await _manager.StreamFrom(-1);
         await stream.Send(new WatchMessage { Revision = 7, Snapshot = With([Running]).ToContract() });
         await stream.Send(new WatchMessage { Incarnation = 2, Revision = 7, Snapshot = With([]).ToContract() with { Incarnation = 2 } });

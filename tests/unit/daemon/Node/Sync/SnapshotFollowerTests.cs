@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.UnitTests.Kernel.Loops;
 using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
 
 namespace OverlayNet.UnitTests.Daemon.Sync;
@@ -121,7 +122,7 @@ public sealed class SnapshotFollowerTests : IAsyncDisposable
             applied.Enqueue(follower.Committed.Incarnation);
             return null;
         };
-        _running = follower.RunAsync(_stop.Token);
+        _running = follower.Loops.RunAsync(_stop.Token);
         var restored = new WatchMessage { Incarnation = 2, Revision = 7, Snapshot = With([]).ToContract() with { Incarnation = 2 } };
 
         await (await _manager.StreamFrom(7)).Send(restored);
@@ -159,7 +160,7 @@ public sealed class SnapshotFollowerTests : IAsyncDisposable
             using var stop = new CancellationTokenSource();
             var manager = new FakeManager();
             var follower = new SnapshotFollower(manager.Client(), _file, TimeProvider.System, NullLogger<SnapshotFollower>.Instance);
-            var running = follower.RunAsync(stop.Token);
+            var running = follower.Loops.RunAsync(stop.Token);
             if (sent > 0)
             {
                 var stream = await manager.StreamFrom(-1);
@@ -191,7 +192,7 @@ public sealed class SnapshotFollowerTests : IAsyncDisposable
 
     private async Task<FakeManager.WatchStream> Begin()
     {
-        _running = _follower.RunAsync(_stop.Token);
+        _running = _follower.Loops.RunAsync(_stop.Token);
         var stream = await _manager.StreamFrom(-1);
         await stream.Send(Whole(7));
         await Reach(7);
