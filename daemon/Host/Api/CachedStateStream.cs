@@ -23,7 +23,7 @@ internal static class CachedStateStream
 
     public static async Task AnswerAsync(ApiCall call, INodeControl daemon)
     {
-        var follower = daemon.RequireAgent().Follower;
+        var follower = daemon.RequireMember().Follower;
         // Right after init or join, the first copy is still being sent.
         if (!follower.Synced)
             await follower.Confirmed.WaitAsync(MaxManagerSilence, call.Aborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

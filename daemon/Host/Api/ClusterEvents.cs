@@ -26,15 +26,15 @@ internal static class ClusterEvents
         // Managers of earlier releases read only a number with one of s, m, h and d.
         if (Durations.Parse(since, null) is { Ticks: >= 0 } duration)
             since = FormattableString.Invariant($"{duration.TotalSeconds:0.###}s");
-        var agent = daemon.RequireAgent();
+        var local = daemon.RequireMember();
         var response = call.Context.Response;
         response.ContentType = "application/x-ndjson";
         using var ends = call.BeginStream();
-        var managers = agent.Follower.Current.Managers.Where(n => n.Id != agent.Membership.NodeId)
+        var managers = local.Follower.Current.Managers.Where(n => n.Id != local.Membership.NodeId)
             .ToList();
         var kept = await Task.WhenAll(managers.Select(manager => KeptOfAsync(daemon.PeerHttp, manager, since, ends.Token)));
         var sent = new HashSet<(string Node, long Sequence)>();
-        foreach (var entry in EventStream.Kept(since, agent.Events).Concat(kept.SelectMany(k => k)).OrderBy(e => e.Time)
+        foreach (var entry in EventStream.Kept(since, local.Events).Concat(kept.SelectMany(k => k)).OrderBy(e => e.Time)
             .ThenBy(e => e.Sequence))
         {
             if (sent.Add((entry.Node, entry.Sequence)))
@@ -45,7 +45,7 @@ internal static class ClusterEvents
             return;
         var coming = Channel.CreateUnbounded<ClusterEvent>();
         var followers = managers.Select(manager => FollowAsync(daemon.PeerHttp, manager, coming.Writer, ends.Token))
-            .Append(FollowOwnAsync(agent.Events, coming.Writer, ends.Token)).ToList();
+            .Append(FollowOwnAsync(local.Events, coming.Writer, ends.Token)).ToList();
         try
         {
             await foreach (var entry in coming.Reader.ReadAllAsync(ends.Token))

@@ -1,5 +1,4 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
@@ -35,13 +34,13 @@ internal static class HealthRoutes
                 new("wait", "time to wait for the drain to finish, in seconds or with a unit, at most 30s; default: 0")]),
     ];
 
-    public static IReadOnlyList<ApiRoute> Node(ILocalNode daemon) =>
+    public static IReadOnlyList<ApiRoute> Node(INodeControl daemon) =>
     [
         new(Post, "/v1/endpoints/{ref}/check", Access.Local, "Report the result of a TTL health check for an endpoint on this node",
             async call =>
             {
                 var word = await call.BodyAsync(Default.CheckWord, strict: true);
-                daemon.RequireAgent().Health.Say(call.Route("ref"), word);
+                daemon.Services.Health.Say(call.Route("ref"), word);
                 call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
             }, Default.CheckWord, Success: StatusCodes.Status204NoContent),
     ];

@@ -10,6 +10,9 @@ internal interface INodeControl : ILocalNode
     /// <summary>False: the daemon hangs and should be restarted.</summary>
     bool Alive { get; }
 
+    /// <exception cref="RegistryException">409: this node is not a member.</exception>
+    NodeServices Services { get; }
+
     StatusReport Status();
 
     /// <summary>The parts that <see cref="Status"/> lists.</summary>

@@ -15,12 +15,12 @@ namespace OverlayNet.Daemon.Api;
 internal static class ManagersViewRoute
 {
     /// <param name="manager">Null on a worker.</param>
-    public static void Map(WebApplication app, NodeAgent agent, ManagerPart? manager, ManagerDirectory directory)
+    public static void Map(WebApplication app, NodeContext local, ManagerPart? manager, ManagerDirectory directory)
     {
         var route = new ApiRoute("GET", NodeProbe.Route, Access.Anyone, "Say where the managers are", call =>
             call.Context.Connection.ClientCertificate is not { } asker
                 ? throw Refuse.Forbidden(call.By, "this request requires a cluster client certificate", "join the cluster first")
-                : call.AnswerAsync(View(agent, manager, CertificateSubject.Of(asker)?.NodeId ?? ""), ManagersJson.Default.ManagersView));
+                : call.AnswerAsync(View(local, manager, CertificateSubject.Of(asker)?.NodeId ?? ""), ManagersJson.Default.ManagersView));
         app.MapMethods(route.Path, [route.Method], context =>
         {
             if (manager is { Store.IsEmbedded: true } && context.Connection is { ClientCertificate: { } caller, RemoteIpAddress: { } from }
@@ -30,12 +30,12 @@ internal static class ManagersViewRoute
         });
     }
 
-    private static ManagersView View(NodeAgent agent, ManagerPart? manager, string askerId)
+    private static ManagersView View(NodeContext local, ManagerPart? manager, string askerId)
     {
-        var known = manager?.Registry?.Current ?? agent.Follower.Committed;
+        var known = manager?.Registry?.Current ?? local.Follower.Committed;
         return new ManagersView
         {
-            Node = agent.Membership.NodeName,
+            Node = local.Membership.NodeName,
             Position = known.Position,
             Managers = AddressBook.Of(known).Managers,
             Serving = manager is { IsWorking: true, StoreProblem: null },

@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Diagnosis;
 using OverlayNet.Daemon.Http;
@@ -22,7 +20,7 @@ internal static class NodeRoutes
         new(Get, "/v1/status", Access.Local, "Show this node's status", call => call.AnswerAsync(daemon.Status(), Default.StatusReport),
             null, Default.StatusReport),
         new(Get, "/v1/health", Access.Local, "Show the health of every service, floating VIP, node, manager and peer cluster",
-            call => call.AnswerAsync(SummaryView.Of(daemon.RequireAgent().Follower), Default.HealthSummary), null, Default.HealthSummary),
+            call => call.AnswerAsync(SummaryView.Of(daemon.RequireMember().Follower), Default.HealthSummary), null, Default.HealthSummary),
         new(Post, "/v1/init", Access.Local, "Create a new cluster with this node as its first manager", async call =>
         {
             var request = await call.BodyAsync(Default.InitRequest, strict: true);
@@ -35,11 +33,10 @@ internal static class NodeRoutes
             var request = await call.BodyAsync(Default.JoinClusterRequest, strict: true);
             OwnAddress.Check(request.Address);
             var changed = await daemon.JoinAsync(request, call.Aborted);
-            var agent = daemon.RequireAgent();
             // The first heartbeat tells the managers this host's MTU and routes, and its answer reveals a NAT.
-            await agent.Heartbeat.FirstAnswer.WaitAsync(TimeSpan.FromSeconds(changed ? 5 : 0), agent.Time, call.Aborted)
+            await daemon.Services.Heartbeat.FirstAnswer.WaitAsync(TimeSpan.FromSeconds(changed ? 5 : 0), call.Services.Time, call.Aborted)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await call.AnswerAsync(daemon.Status() with { Changed = changed, Warning = HostFindings.Nat(agent).FirstOrDefault() },
+            await call.AnswerAsync(daemon.Status() with { Changed = changed, Warning = daemon.Services.Host.Nat().FirstOrDefault() },
                 Default.StatusReport);
         }, Default.JoinClusterRequest, Default.StatusReport),
         new(Post, "/v1/leave", Access.Local, "Leave the cluster and remove its networks and state from this host", async call =>
@@ -70,22 +67,22 @@ internal static class NodeRoutes
         }, ManagersJson.Default.RecoverRequest, ManagersJson.Default.StepsReport),
         new(Post, "/v1/attach", Access.Local, "Attach a network namespace to a network", async call =>
         {
-            var agent = daemon.RequireAgent();
+            var attachments = daemon.Services.Runtimes.Attachments;
             var request = await call.BodyAsync(Default.AttachRequest, strict: true);
-            await call.AnswerAsync(await agent.Attachments.AttachAsync(request, call.Aborted), Default.AttachResponse);
+            await call.AnswerAsync(await attachments.AttachAsync(request, call.Aborted), Default.AttachResponse);
         }, Default.AttachRequest, Default.AttachResponse),
         new(Post, "/v1/attach/check", Access.Local, "Check that an existing network has the options that a container runtime asks for",
             async call => await call.AnswerAsync(
-                daemon.RequireAgent().Attachments.RequireNetwork(await call.BodyAsync(Default.NetworkCreateRequest, strict: true)),
+                daemon.Services.Runtimes.Attachments.RequireNetwork(await call.BodyAsync(Default.NetworkCreateRequest, strict: true)),
                 Default.Network), Default.NetworkCreateRequest, Default.Network),
         new(Post, "/v1/detach", Access.Local, "Detach an endpoint on this node; without a manager, its removal is queued", async call =>
         {
-            var agent = daemon.RequireAgent();
+            var attachments = daemon.Services.Runtimes.Attachments;
             var request = await call.BodyAsync(Default.DetachRequest, strict: true);
-            await agent.Attachments.DetachAsync(request);
+            await attachments.DetachAsync(request);
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
         }, Default.DetachRequest, Success: StatusCodes.Status204NoContent),
-        CniRoute.For(daemon),
+        CniRoute.For(() => daemon.Services.Runtimes),
         TrafficRoutes.Local(daemon),
         .. HealthRoutes.Node(daemon),
         .. ReadableRoutes.For(daemon),
@@ -95,15 +92,15 @@ internal static class NodeRoutes
         new(Get, "/v1/firewall", Access.Local, "List the traffic that the host firewall must allow for this node",
             call => call.AnswerAsync(daemon.Firewall(), FirewallJson.Default.FirewallReport), null, FirewallJson.Default.FirewallReport),
         new(Get, "/v1/tunnel", Access.Local, "Show this node's WireGuard tunnel and its peers",
-            call => call.AnswerAsync(TunnelFindings.Report(daemon.RequireAgent()), Default.TunnelReport), null, Default.TunnelReport),
+            call => call.AnswerAsync(daemon.Services.Tunnel.Report(), Default.TunnelReport), null, Default.TunnelReport),
         new(Get, "/v1/peering", Access.Local, "List peer clusters and this node's routes to them",
-            call => call.AnswerAsync(PeerFindings.Reports(daemon.RequireAgent()), FederationJson.Default.ListPeerReport), null,
+            call => call.AnswerAsync(daemon.Services.Peers.Reports(), FederationJson.Default.ListPeerReport), null,
             FederationJson.Default.ListPeerReport),
         new(Get, "/v1/cached-state", Access.Local, "Stream the cluster state that this node uses, whole after each change, as JSON lines",
             call => CachedStateStream.AnswerAsync(call, daemon), null, Default.WatchMessage, ContentType: "application/x-ndjson"),
         new(Get, "/v1/downgrade", Access.Local, "List features in use that an earlier release does not support", call =>
         {
-            daemon.RequireAgent();
+            daemon.RequireMember();
             var known = daemon.Known ?? throw Refuse.Unavailable("this node has not yet received the cluster state");
             return call.AnswerAsync(NewCapabilities.Obstacles(NewCapabilities.All, known), DowngradeJson.Default.DowngradeReport);
         }, null, DowngradeJson.Default.DowngradeReport),
@@ -111,46 +108,46 @@ internal static class NodeRoutes
             "List a local container's connections to service VIPs, with the backend of each",
             call =>
             {
-                var agent = daemon.RequireAgent();
-                return call.AnswerAsync(VipConnections.Of(agent.Follower.Current, agent.Membership.NodeId, call.Route("ref"),
+                var local = daemon.RequireMember();
+                return call.AnswerAsync(VipConnections.Of(local.Follower.Current, local.Membership.NodeId, call.Route("ref"),
                     call.Query("network")), Default.ListVipConnection);
             }, null, Default.ListVipConnection,
             Query: [new("network", "network name or id; required if the name exists on several networks")]),
         new(Post, "/v1/compare", Access.Local, "Resync the kernel with the desired state now and repair differences", call =>
         {
-            daemon.RequireAgent().Reconciler.Repair();
+            daemon.Services.Reconciler.Repair();
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
             return Task.CompletedTask;
         }, Success: StatusCodes.Status204NoContent),
         new(Get, "/v1/dns/upstreams", Access.Local, "List the upstream DNS servers used for external names",
-            call => call.AnswerAsync(DnsReports.Upstreams(daemon.RequireAgent()), Default.ListString), null, Default.ListString),
+            call => call.AnswerAsync(daemon.Services.Dns.Upstreams(), Default.ListString), null, Default.ListString),
         new(Get, "/v1/events", Access.Local, "List this node's events, one JSON object per line",
             call => call.Flag("cluster")
                 ? ClusterEvents.AnswerAsync(call, daemon)
-                : EventStream.AnswerAsync(call, daemon.RequireAgent().Events),
+                : EventStream.AnswerAsync(call, daemon.RequireMember().Events),
             null, Default.ClusterEvent, ContentType: "application/x-ndjson",
             Query: [new("since", "only events after this sequence number, or within a duration such as 10m"),
                 new("follow", "true: keep streaming new events", IsFlag: true),
                 new("cluster", "true: include the events of all managers, sorted by time; 'since' must then be a duration", IsFlag: true)]),
         new(Get, "/v1/vip-explain", Access.Local, "Explain the state of each floating VIP on this node",
-            call => call.AnswerAsync(VipExplainer.Explain(daemon.RequireAgent(), call.Query("vip")), Default.ListVipExplanation), null,
+            call => call.AnswerAsync(daemon.Services.Vips.Explain(call.Query("vip")), Default.ListVipExplanation), null,
             Default.ListVipExplanation,
             Query: [new("vip", "only this floating VIP, by name or id; default: all")]),
         new(Get, "/v1/dns/query", Access.Local, "Resolve a DNS name and explain the answer", async call => await call.AnswerAsync(
-            await DnsReports.QueryAsync(daemon.RequireAgent(), call.Query("name") ?? "", call.Query("type") ?? "A",
+            await daemon.Services.Dns.QueryAsync(call.Query("name") ?? "", call.Query("type") ?? "A",
                 call.Query("from") ?? ""),
             Default.DnsQueryReport), null, Default.DnsQueryReport,
             Query: [new("name", "DNS name to resolve"), new("type", "DNS record type; default: A"),
                 new("from", "resolve as this endpoint, given by name, id or address; default: as the node itself")]),
         new(Get, "/v1/dns/table", Access.Local, "List the cluster DNS records that this node serves",
-            call => call.AnswerAsync(DnsReports.Table(daemon.RequireAgent(), call.Query("network") ?? ""), Default.ListDnsTableEntry), null,
+            call => call.AnswerAsync(daemon.Services.Dns.Table(call.Query("network") ?? ""), Default.ListDnsTableEntry), null,
             Default.ListDnsTableEntry,
             Query: [new("network", "only this network, by name or id; default: all")]),
         new(Get, "/v1/dns/cache", Access.Local, "List cached answers from upstream DNS servers",
-            call => call.AnswerAsync(DnsReports.Cache(daemon.RequireAgent()), Default.ListDnsCacheEntry), null, Default.ListDnsCacheEntry),
+            call => call.AnswerAsync(daemon.Services.Dns.Cache(), Default.ListDnsCacheEntry), null, Default.ListDnsCacheEntry),
         new(Post, "/v1/dns/flush", Access.Local, "Flush the DNS cache", call =>
         {
-            daemon.RequireAgent().Dns.FlushCache(call.Query("domain"));
+            daemon.Services.Dns.Flush(call.Query("domain"));
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
             return Task.CompletedTask;
         }, Success: StatusCodes.Status204NoContent, Query: [new("domain", "flush only this domain and its subdomains; default: all")]),

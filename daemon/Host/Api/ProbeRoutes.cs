@@ -21,7 +21,7 @@ internal static class ProbeRoutes
     private static string? WhyNotAlive(INodeControl daemon) => daemon.Alive ? null : "the daemon is stuck in an update of the kernel";
 
     private static string? WhyNotReady(INodeControl daemon) =>
-        daemon.Known is null || daemon.RequireAgent().Reconciler.AppliedRevision <= 0
+        daemon.Known is null || daemon.Services.Reconciler.AppliedRevision <= 0
             ? "this node is not a member of a cluster, or has not applied the cluster state yet"
             : daemon.Parts().Where(part => part.HasFailed()).Select(part => part.Name).ToList() is [_, ..] failed
                 ? $"parts of this node have failed: {string.Join(", ", failed)}"

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
@@ -15,24 +16,25 @@ internal static class TrafficRoutes
     private const int MaxParallel = 64;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
-    public static ApiRoute Local(ILocalNode daemon) => new("GET", "/v1/services/{ref}/traffic", Access.Local,
+    public static ApiRoute Local(INodeControl daemon) => new("GET", "/v1/services/{ref}/traffic", Access.Local,
         "Count the connections to a service's backends on every node", call => CollectAsync(call, daemon), null, Default.ListNodeTraffic,
         Query: [new("network", "network name or id; required if the name exists on several networks")]);
 
     /// <summary>Adds the route by which other nodes ask this one.</summary>
-    public static void Map(IEndpointRouteBuilder app, Func<ApiServices> services, NodeAgent agent)
+    public static void Map(IEndpointRouteBuilder app, Func<ApiServices> services, NodeContext local, DataPlane plane)
     {
         var route = new ApiRoute("GET", NodePath + "/{id}", Access.Read, "Count this node's connections to a service's backends",
-            call => call.AnswerAsync(Read(agent, Resolve.Service(agent.Follower.Current, call.Route("id"), null)), Default.NodeTraffic));
+            call => call.AnswerAsync(Read(local, plane, Resolve.Service(local.Follower.Current, call.Route("id"), null)),
+                Default.NodeTraffic));
         app.MapMethods(route.Path, [route.Method], context => RequestHandler.HandleAsync(context, route, services()));
     }
 
-    private static NodeTraffic Read(NodeAgent agent, Service service)
+    private static NodeTraffic Read(NodeContext local, DataPlane plane, Service service)
     {
-        var flows = agent.Plane.ReadFlows(service.Id).ToLookup(entry => entry.EndpointId);
-        return new NodeTraffic(agent.Membership.NodeName,
+        var flows = plane.ReadFlows(service.Id).ToLookup(entry => entry.EndpointId);
+        return new NodeTraffic(local.Membership.NodeName,
         [
-            .. from backend in agent.Follower.Current.BackendsOf(service).All
+            .. from backend in local.Follower.Current.BackendsOf(service).All
                let paths = flows[backend.Endpoint.Id]
                where paths.Any()
                select new BackendTraffic(
@@ -40,10 +42,10 @@ internal static class TrafficRoutes
         ]);
     }
 
-    private static async Task CollectAsync(ApiCall call, ILocalNode daemon)
+    private static async Task CollectAsync(ApiCall call, INodeControl daemon)
     {
-        var agent = daemon.RequireAgent();
-        var snapshot = agent.Follower.Current;
+        var local = daemon.RequireMember();
+        var snapshot = local.Follower.Current;
         var service = Resolve.Service(snapshot, call.Route("ref"), call.Query("network"));
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
         timeout.CancelAfter(Timeout);
@@ -51,7 +53,7 @@ internal static class TrafficRoutes
             .OrderBy(node => node.Name, StringComparer.Ordinal).ToList();
         var answers = new NodeTraffic[nodes.Count];
         await Parallel.ForAsync(0, nodes.Count, new ParallelOptions { MaxDegreeOfParallelism = MaxParallel }, async (index, _) =>
-            answers[index] = nodes[index] is var node && node.Id == agent.Membership.NodeId ? Read(agent, service)
+            answers[index] = nodes[index] is var node && node.Id == local.Membership.NodeId ? Read(local, daemon.Services.Plane, service)
                 : new(node.Name, node.State == NodeState.Ready ? await AskAsync(daemon.NodeHttp, node, service, timeout.Token) : null));
         await call.AnswerAsync([.. answers], Default.ListNodeTraffic);
     }

@@ -7,11 +7,11 @@ using OverlayNet.Dns;
 namespace OverlayNet.Daemon.Diagnosis;
 
 /// <summary>What the node's DNS server would answer, holds and remembers, in the API's terms.</summary>
-internal static class DnsReports
+internal sealed class DnsReports(NodeContext local, DnsServer dns)
 {
     /// <param name="from">Name, id or address of the endpoint that asks; empty: the node itself.</param>
     /// <exception cref="RegistryException">400: no such endpoint, or name or type cannot be read.</exception>
-    public static async Task<DnsQueryReport> QueryAsync(NodeAgent agent, string name, string type, string from)
+    public async Task<DnsQueryReport> QueryAsync(string name, string type, string from)
     {
         if (name.Length == 0)
             throw Refuse.Invalid("invalid-query", "name", name, "the DNS name to look up is missing",
@@ -19,10 +19,10 @@ internal static class DnsReports
         // As 'dig -x' does: whoever asks for an address's name gives the address.
         if (type.Equals("PTR", StringComparison.OrdinalIgnoreCase) && Prefixes.ParseAddress(name) is { } address)
             name = ReverseName(address);
-        var (networkId, source) = Client(agent, from);
+        var (networkId, source) = Client(from);
         try
         {
-            var explained = await agent.Dns.ExplainAsync(name, type.Length > 0 ? type : "A", source, networkId, forward: true);
+            var explained = await dns.ExplainAsync(name, type.Length > 0 ? type : "A", source, networkId, forward: true);
             return new DnsQueryReport
             {
                 Name = explained.Name,
@@ -57,9 +57,9 @@ internal static class DnsReports
         [.. records.Select(record => $"{record.Name} {record.Ttl} {record.Type} {record.Data}")];
 
     /// <param name="network">Name or id; empty: all.</param>
-    public static List<DnsTableEntry> Table(NodeAgent agent, string network) =>
+    public List<DnsTableEntry> Table(string network) =>
     [
-        .. agent.Dns.DumpTable(network.Length > 0 ? Resolve.Network(agent.Follower.Current, network).Id : null)
+        .. dns.DumpTable(network.Length > 0 ? Resolve.Network(local.Follower.Current, network).Id : null)
             .Select(record => new DnsTableEntry
             {
                 Network = record.Network,
@@ -74,9 +74,9 @@ internal static class DnsReports
             .ThenBy(record => record.Data, StringComparer.Ordinal),
     ];
 
-    public static List<DnsCacheEntry> Cache(NodeAgent agent) =>
+    public List<DnsCacheEntry> Cache() =>
     [
-        .. agent.Dns.DumpCache()
+        .. dns.DumpCache()
             .Select(record => new DnsCacheEntry
             {
                 Name = record.Name,
@@ -91,19 +91,21 @@ internal static class DnsReports
             .ThenBy(record => record.Type, StringComparer.Ordinal),
     ];
 
-    public static List<string> Upstreams(NodeAgent agent) => [.. agent.Dns.DumpUpstreams()];
+    public List<string> Upstreams() => [.. dns.DumpUpstreams()];
 
-    private static (string? NetworkId, IPAddress Source) Client(NodeAgent agent, string from)
+    public void Flush(string? domain) => dns.FlushCache(domain);
+
+    private (string? NetworkId, IPAddress Source) Client(string from)
     {
-        var snapshot = agent.Follower.Current;
+        var snapshot = local.Follower.Current;
         if (from.Length == 0)
         {
             // A node has no listener of its own here: it is answered as a member of its networks, the first by name first.
             var own = snapshot.Endpoints.Values
-                .Where(endpoint => endpoint.Kind == EndpointKind.Node && endpoint.NodeId == agent.Membership.NodeId)
+                .Where(endpoint => endpoint.Kind == EndpointKind.Node && endpoint.NodeId == local.Membership.NodeId)
                 .OrderBy(endpoint => snapshot.Networks.GetValueOrDefault(endpoint.NetworkId)?.Name, StringComparer.Ordinal)
                 .FirstOrDefault();
-            return own is null ? (null, agent.Membership.Address) : (own.NetworkId, own.Address4 ?? own.Address6!);
+            return own is null ? (null, local.Membership.Address) : (own.NetworkId, own.Address4 ?? own.Address6!);
         }
         var endpoint = IPAddress.TryParse(from, out var address)
             ? snapshot.Endpoints.Values.FirstOrDefault(

@@ -1,6 +1,9 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Machine;
+using OverlayNet.Daemon.Sync;
+using OverlayNet.Dns;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Overlay;
@@ -8,15 +11,17 @@ using OverlayNet.Overlay;
 namespace OverlayNet.Daemon.Diagnosis;
 
 /// <summary>What the cluster needs and this host cannot give.</summary>
-internal static class HostFindings
+internal sealed class HostFindings(
+    NodeContext local, DaemonOptions options, HostWatch host, Heartbeat heartbeat, HostSysctls sysctls,
+    IReadOnlyList<KernelFeature> features)
 {
-    public static IEnumerable<Finding> Of(NodeAgent agent) => agent.IsWitness ? [] : [.. Mtus(agent), .. Peerings(agent), .. Nat(agent)];
+    public IEnumerable<Finding> Underlay() => local.IsWitness ? [] : [.. Mtus(), .. Peerings(), .. Nat()];
 
     /// <summary>A host may send from any of its addresses, so only one that it does not have proves a translation.</summary>
-    public static IEnumerable<Finding> Nat(NodeAgent agent)
+    public IEnumerable<Finding> Nat()
     {
-        var self = agent.Membership;
-        if (agent.Heartbeat.SeenAddress is not { } seen || seen.AddressFamily != self.Address.AddressFamily
+        var self = local.Membership;
+        if (heartbeat.SeenAddress is not { } seen || seen.AddressFamily != self.Address.AddressFamily
             || (self.LocalAddress is null && RouteAddresses.HostHas(seen)))
             yield break;
         yield return new Finding
@@ -33,25 +38,25 @@ internal static class HostFindings
         };
     }
 
-    private static IEnumerable<Finding> Mtus(NodeAgent agent) =>
-        from network in agent.Follower.Current.Networks.Values
-        let mtu = agent.MtuOf(network)
-        let excess = mtu - OverlayMtu.Of(agent.Membership.Address, agent.HostMtu, network.Encrypted)
+    private IEnumerable<Finding> Mtus() =>
+        from network in local.Follower.Current.Networks.Values
+        let mtu = host.MtuOf(network)
+        let excess = mtu - OverlayMtu.Of(local.Membership.Address, host.Current.Mtu, network.Encrypted)
         let isMinimum = network.Subnet6 is not null && mtu == OverlayMtu.MinIPv6
         // IPv6's minimum is carried in fragments, except by VXLAN over IPv6.
-        where excess > 0 && !(isMinimum && (network.Encrypted || Prefixes.Bits(agent.Membership.Address) == 32))
+        where excess > 0 && !(isMinimum && (network.Encrypted || Prefixes.Bits(local.Membership.Address) == 32))
         select new Finding
         {
             Severity = "error",
             Check = "host.underlay",
             Object = network.Name,
-            Message = $"the network's MTU {mtu} plus the encapsulation overhead exceeds the underlay's MTU {agent.HostMtu}",
+            Message = $"the network's MTU {mtu} plus the encapsulation overhead exceeds the underlay's MTU {host.Current.Mtu}",
             Remedy = $"re-create the network without {(isMinimum ? "--subnet6" : "--mtu")}, or raise the underlay's MTU " +
-                $"to {agent.HostMtu + excess}",
+                $"to {host.Current.Mtu + excess}",
         };
 
-    private static IEnumerable<Finding> Peerings(NodeAgent agent) =>
-        from peer in agent.Follower.Current.Peers.Values
+    private IEnumerable<Finding> Peerings() =>
+        from peer in local.Follower.Current.Peers.Values
         where !HostIPv6.IsInKernel
         select new Finding
         {
@@ -61,4 +66,45 @@ internal static class HostFindings
             Message = $"this node exchanges no traffic with peer cluster {peer.Name}, because its kernel has no IPv6",
             Remedy = "boot this host without ipv6.disable=1; IPv6 may stay disabled by sysctl",
         };
+
+    public IEnumerable<Finding> SearchDomains()
+    {
+        if (SearchList.Of([], local.Follower.Current.ClusterDomain, HostDns.Search(options.ResolvConf)).Omitted is [_, ..] omitted)
+            yield return new Finding
+            {
+                Severity = "warning",
+                Check = "dns.search-list",
+                Object = local.Membership.NodeName,
+                Message = $"the host's search list is too long for musl and CNI containers, which do not get {string.Join(", ", omitted)}",
+                Remedy = "shorten the 'search' line of the host's resolv.conf, or use full names in those containers",
+            };
+    }
+
+    public IEnumerable<Finding> Features() => features
+        .Where(feature => feature is { Required: true, Present: false } && !local.IsWitness)
+        .Select(feature => new Finding
+        {
+            Severity = "error",
+            Check = "kernel.features",
+            Object = feature.Name,
+            Message = $"the kernel lacks the required feature {feature.Name}",
+            Remedy = feature.Otherwise,
+        });
+
+    public IEnumerable<Finding> Forwarding()
+    {
+        var inherited = Overlay.Overlay.ForwardingSysctls.Where(sysctls.IsInherited).Select(name => name.Replace('/', '.')).ToList();
+        if (options.InheritedForwarding != InheritedForwarding.Warn || inherited.Count == 0)
+            yield break;
+        yield return new Finding
+        {
+            Severity = "warning",
+            Check = "host.forwarding",
+            Object = string.Join(", ", inherited),
+            Message = "IP forwarding is on for all traffic, so this host may route between its interfaces for anyone",
+            Evidence = "forwarding was on before OverlayNet was upgraded; the earlier release or another program turned it on",
+            Remedy = "set firewall.inheritedForwarding in overlaynetd.yaml and reload overlaynetd: 'keep' if this host is a router or " +
+                "runs Docker, podman or libvirt; otherwise 'restrict'",
+        };
+    }
 }

@@ -1,16 +1,18 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
 /// <summary>Whether this machine is its node, and has the node's address: one list for <c>status</c> and <c>doctor</c>, so that they
 /// agree.</summary>
-internal static class IdentityFindings
+internal sealed class IdentityFindings(NodeContext local, DaemonOptions options, OwnSession? session, Heartbeat heartbeat)
 {
-    public static IEnumerable<Finding> Of(NodeAgent agent)
+    public IEnumerable<Finding> All()
     {
-        var (membership, session) = (agent.Membership, agent.Registry.Session);
+        var membership = local.Membership;
         if (session?.Refusal is { } refusal)
             yield return new Finding
             {
@@ -20,7 +22,7 @@ internal static class IdentityFindings
                 Message = refusal.Message,
                 Remedy = refusal.Remedy,
             };
-        if (agent.Heartbeat.Rejection is { Code: ErrorCodes.NodeUnadmitted } unadmitted)
+        if (heartbeat.Rejection is { Code: ErrorCodes.NodeUnadmitted } unadmitted)
         {
             yield return new Finding
             {
@@ -31,7 +33,7 @@ internal static class IdentityFindings
                 Remedy = unadmitted.Remedy,
             };
         }
-        else if (agent.Heartbeat.IsNodeRemoved)
+        else if (heartbeat.IsNodeRemoved)
         {
             yield return new Finding
             {
@@ -66,18 +68,18 @@ internal static class IdentityFindings
                 Remedy = "set node.name and node.address to values that no other node uses, and restart the daemon",
             };
         }
-        if (agent.Follower.Current.Nodes.GetValueOrDefault(membership.NodeId)?.Dc is { } dc && (agent.ConfiguredDc ?? dc) != dc)
+        if (local.Follower.Current.Nodes.GetValueOrDefault(membership.NodeId)?.Dc is { } dc && (options.GivenDc ?? dc) != dc)
         {
             yield return new Finding
             {
                 Severity = "warning",
                 Check = "identity.dc",
                 Object = membership.NodeName,
-                Message = $"the setting node.dc is {agent.ConfiguredDc}, but applies only at init and join; this node is in {dc}",
-                Remedy = $"remove the setting, or run 'overlaynet cluster rename-dc --from {dc} {agent.ConfiguredDc}' on a manager",
+                Message = $"the setting node.dc is {options.GivenDc}, but applies only at init and join; this node is in {dc}",
+                Remedy = $"remove the setting, or run 'overlaynet cluster rename-dc --from {dc} {options.GivenDc}' on a manager",
             };
         }
-        if (agent.ConfiguredAdvertiseAddress is { } advertised && !advertised.Equals(membership.Address))
+        if (options.AdvertiseAddress is { } advertised && !advertised.Equals(membership.Address))
         {
             yield return new Finding
             {
@@ -96,15 +98,15 @@ internal static class IdentityFindings
                 Check = "host.underlay",
                 Object = membership.HostAddress.ToString(),
                 Message = LostAddress.Message,
-                Remedy = LostAddress.Remedy(membership.NodeName, membership.Role, agent.Follower.Current.Managers.Count()),
+                Remedy = LostAddress.Remedy(membership.NodeName, membership.Role, local.Follower.Current.Managers.Count()),
             };
         }
     }
 
     /// <summary>A row of <c>status</c>; none where all is well.</summary>
-    public static IEnumerable<PartStatus> Part(NodeAgent agent, long revision)
+    public IEnumerable<PartStatus> Part(long revision)
     {
-        var findings = Of(agent).ToList();
+        var findings = All().ToList();
         if (findings.Count == 0)
             yield break;
         var errors = findings.Where(finding => finding.Severity == "error").ToList();

@@ -8,37 +8,37 @@ using OverlayNet.Overlay;
 namespace OverlayNet.Daemon.Diagnosis;
 
 /// <summary>What <c>peer ls</c>, status and doctor say of other data centres.</summary>
-internal static class PeerFindings
+internal sealed class PeerFindings(NodeContext local, PeerProber prober)
 {
-    public static List<PeerReport> Reports(NodeAgent agent) =>
+    public List<PeerReport> Reports() =>
     [
-        .. agent.Follower.Current.Peers.Values.OrderBy(peer => peer.Name, StringComparer.Ordinal).Select(peer => new PeerReport(
+        .. local.Follower.Current.Peers.Values.OrderBy(peer => peer.Name, StringComparer.Ordinal).Select(peer => new PeerReport(
             peer.Name, peer.Allow, [.. peer.Site.Exports.Select(export => export.Name)],
-            peer.Site.Nodes.Where(_ => peer.NodeNumbers.ContainsKey(agent.Membership.NodeId)).DistinctBy(node => node.Name)
-                .ToDictionary(node => node.Name, node => PeerRoutes.Word(agent.PeerProber.Routes.To(peer, node))),
-            peer.Silence, peer.ManagerAddresses(), MtuTo(agent, peer))),
+            peer.Site.Nodes.Where(_ => peer.NodeNumbers.ContainsKey(local.Membership.NodeId)).DistinctBy(node => node.Name)
+                .ToDictionary(node => node.Name, node => PeerRoutes.Word(prober.Routes.To(peer, node))),
+            peer.Silence, peer.ManagerAddresses(), MtuTo(peer))),
     ];
 
-    public static IEnumerable<PartStatus> Parts(NodeAgent agent, long revision) =>
-        from peer in Reports(agent)
+    public IEnumerable<PartStatus> Parts(long revision) =>
+        from peer in Reports()
         let trouble = Of(peer).FirstOrDefault()
-        let isCutOff = !agent.PeerProber.Routes.HasTunnel
+        let isCutOff = !prober.Routes.HasTunnel
         select new PartStatus
         {
             Name = $"peer {peer.Name}",
             Revision = revision,
             Ok = trouble is null && !isCutOff,
-            RemoteFault = trouble is not null && !isCutOff && (Lost(peer).Count == 0 || IsDown(agent.Follower.Current, peer.Name)),
+            RemoteFault = trouble is not null && !isCutOff && (Lost(peer).Count == 0 || IsDown(local.Follower.Current, peer.Name)),
             LastError = isCutOff ? $"this node has no WireGuard; {EncryptionRules.WireGuardRemedy}"
                 : peer.Silence is { Refused: true } ? $"{trouble!.Message}; {trouble.Remedy}" : trouble?.Message,
             Detail = $"exports {peer.Offers.Count} services; {peer.Ways.Count - Lost(peer).Count} of {peer.Ways.Count} nodes reachable" +
                 (peer.Mtu is { } mtu ? $"; MTU {mtu}" : ""),
         };
 
-    public static IEnumerable<Finding> Of(NodeAgent agent)
+    public IEnumerable<Finding> All()
     {
-        var (snapshot, reports) = (agent.Follower.Current, Reports(agent));
-        return OfPorts(snapshot).Concat(OfServices(snapshot, agent.PeerProber.Routes)).Concat(reports.SelectMany(Of))
+        var (snapshot, reports) = (local.Follower.Current, Reports());
+        return OfPorts(snapshot).Concat(OfServices(snapshot, prober.Routes)).Concat(reports.SelectMany(Of))
             .Concat(OfMtus(snapshot, reports));
     }
 
@@ -88,9 +88,9 @@ internal static class PeerFindings
     private static bool IsDown(Snapshot snapshot, string name) =>
         snapshot.PeerNamed(name) is { } peer && snapshot.HealthOf(HealthEntry.Peer, peer.Id)?.State == HealthState.Down;
 
-    private static int? MtuTo(NodeAgent agent, Peer peer) =>
-        agent.Follower.Current.Nodes.GetValueOrDefault(agent.Membership.NodeId) is { } self && peer.NodeNumbers.ContainsKey(self.Id)
-            ? agent.PeerProber.Routes.MtuTo(peer, self.Address, self.UnderlayMtu)
+    private int? MtuTo(Peer peer) =>
+        local.Follower.Current.Nodes.GetValueOrDefault(local.Membership.NodeId) is { } self && peer.NodeNumbers.ContainsKey(self.Id)
+            ? prober.Routes.MtuTo(peer, self.Address, self.UnderlayMtu)
             : null;
 
     /// <summary>IPv6 senders never go below 1280 bytes, and only TCP can be told to use less.</summary>

@@ -18,11 +18,12 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// <param name="manager">Null on a worker.</param>
 /// <param name="signingFailure">Why this manager could not sign its own certificate; null: it has not failed to.</param>
 internal sealed class RecoveryFindings(
-    NodeAgent agent, NodeIdentity identity, ManagerDirectory directory, ManagerPart? manager, Exception? signingFailure)
+    NodeContext local, Heartbeat heartbeat, OwnSession? session, NodeIdentity identity, ManagerDirectory directory,
+    ManagerPart? manager, Exception? signingFailure)
 {
     private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(10);
 
-    private Snapshot Known => manager?.Registry?.Current ?? agent.Follower.Committed;
+    private Snapshot Known => manager?.Registry?.Current ?? local.Follower.Committed;
 
     private bool HasOtherManager => directory.Recent.All.Any(node => node.OtherAuthoritySince is not null);
 
@@ -33,15 +34,15 @@ internal sealed class RecoveryFindings(
         var lockout = Lockout();
         // Joining again comes first, and usually repairs the store as well.
         var joinsAgain = (lockout is not null && (HasOtherManager || manager?.Store.HasData == true))
-            || agent.Heartbeat.IsNodeRemoved || agent.Registry.Session is { IsCopy: true };
+            || heartbeat.IsNodeRemoved || session is { IsCopy: true };
         return [.. new[] { lockout ?? Expiry(), manager is null ? null : Departing() ?? Store(manager, joinsAgain), Report() }
             .OfType<Finding>(), .. manager is null || joinsAgain ? [] : OfCluster(manager), .. Conflicts().Distinct()];
     }
 
-    public IEnumerable<PartStatus> Parts() => All().Select(finding => new PartStatus
+    public IEnumerable<PartStatus> Parts(long revision) => All().Select(finding => new PartStatus
     {
         Name = finding.Check.Split('.')[0],
-        Revision = agent.Reconciler.AppliedRevision,
+        Revision = revision,
         Ok = finding.Severity != "error",
         Detail = finding.Severity == "error" ? "" : $"{finding.Message}; {finding.Remedy}",
         LastError = finding.Severity == "error" ? $"{finding.Message}; {finding.Remedy}" : null,
@@ -58,11 +59,11 @@ internal sealed class RecoveryFindings(
     {
         var (role, end) = (identity.Membership.Role, identity.Certificate.NotAfter.ToUniversalTime());
         var other = directory.Recent.All.Where(node => node.OtherAuthoritySince is not null).MaxBy(node => node.OtherAuthoritySince);
-        if (end < agent.Time.GetUtcNow())
+        if (end < local.Time.GetUtcNow())
             return Error("certificate.expired", Name, $"this node's certificate expired at {end:u}", Renewal(other?.Address));
         var isOutdated = manager is { IsWorking: true }
             ? other?.OtherAuthoritySince > identity.Authorities.Max(authority => authority.NotBefore)
-            : agent.Follower.Stale || agent.Heartbeat.Trouble is not null;
+            : local.Follower.Stale || heartbeat.Trouble is not null;
         return other is null || !isOutdated ? null : Error("certificate.authority", Name,
             $"the manager at {other.Address.Authority} has another CA than this node, after a restore or rollback across a CA rotation",
             Rejoin.Remedy(role, other.Address.Authority));
@@ -84,12 +85,12 @@ internal sealed class RecoveryFindings(
 
     /// <summary>Renewal begins when a third of the validity is left, so it has been failing for some time.</summary>
     private Finding? Expiry() =>
-        identity.Certificate.NotAfter - agent.Time.GetUtcNow() > CertificateAuthority.LifeOf(identity.Certificate) / 10 ? null
+        identity.Certificate.NotAfter - local.Time.GetUtcNow() > CertificateAuthority.LifeOf(identity.Certificate) / 10 ? null
             : Warning("certificate.expiring", Name,
                 $"this node's certificate expires at {identity.Certificate.NotAfter.ToUniversalTime():u} and has not been renewed",
                 "restore the connection to a majority of the managers; the node then renews it by itself");
 
-    private Finding? Report() => agent.Follower.ReportRejection is not { } reason ? null : Error("recovery.waiting", Name,
+    private Finding? Report() => local.Follower.ReportRejection is not { } reason ? null : Error("recovery.waiting", Name,
         $"this node gets no updates, because the managers reject the report of its containers: {reason}",
         "upgrade the managers to this node's release; if they run it, stop the containers with the largest labels on this node");
 
@@ -104,7 +105,7 @@ internal sealed class RecoveryFindings(
     {
         if (own.StoreProblem is not { } problem)
             return own.Compaction.Finding;
-        var state = agent.Events.StateDirectory;
+        var state = local.Events.StateDirectory;
         var disk = StateDisk.Problem(state);
         return Error("store.unavailable", Name, $"this manager has no working store: {disk ?? problem}",
             disk is not null ? StateDisk.Remedy(state)
@@ -231,7 +232,7 @@ internal sealed class RecoveryFindings(
         from node in Known.Nodes.Values
         where manager is not null || node.Name == Name
         from conflict in node.Conflicts ?? []
-        where (node.Name == Name && conflict.Netns is not null) || conflict.IsRecent(agent.Time.GetUtcNow().ToUnixTimeMilliseconds())
+        where (node.Name == Name && conflict.Netns is not null) || conflict.IsRecent(local.Time.GetUtcNow().ToUnixTimeMilliseconds())
         where !IsResolved(node, conflict)
         select conflict.Netns is null ? Warning("recovery.conflict", conflict.Object, conflict.Message, conflict.Remedy)
             : node.Name == Name ? Error("recovery.conflict", conflict.Object, conflict.Message, conflict.Remedy)

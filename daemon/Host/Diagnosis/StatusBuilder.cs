@@ -11,38 +11,40 @@ using OverlayNet.Vip.Balancers;
 namespace OverlayNet.Daemon.Diagnosis;
 
 /// <summary>Composes what <c>overlaynet status</c> shows.</summary>
-internal static class StatusBuilder
+internal sealed class StatusBuilder(
+    NodeContext local, Heartbeat heartbeat, Reconciler reconciler, DataPlane plane, EndpointJournal journal, PeerProber prober,
+    IReadOnlyList<KernelFeature> features)
 {
     /// <param name="lags">What the managers know of the nodes; null on a worker.</param>
-    public static StatusReport Build(NodeAgent agent, IReadOnlyList<NodeLag>? lags, IReadOnlyList<PartStatus> parts)
+    public StatusReport Build(IReadOnlyList<NodeLag>? lags, IReadOnlyList<PartStatus> parts)
     {
-        var snapshot = agent.Follower.Current;
-        var applied = agent.Reconciler.AppliedRevision;
-        var since = agent.Follower.SinceContact;
-        var pending = agent.Journal.Pending.ToLookup(entry => entry.Edit.IsRemoval, entry => entry.Id);
-        var paths = (agent.Plane.Vip?.Paths ?? []).ToLookup(path => path.ServiceId);
+        var snapshot = local.Follower.Current;
+        var applied = reconciler.AppliedRevision;
+        var since = local.Follower.SinceContact;
+        var pending = journal.Pending.ToLookup(entry => entry.Edit.IsRemoval, entry => entry.Id);
+        var paths = (plane.Vip?.Paths ?? []).ToLookup(path => path.ServiceId);
         return new StatusReport
         {
             Daemon = "running",
             Pid = Environment.ProcessId,
             Version = Protocol.Release,
-            ClusterId = agent.Membership.ClusterId,
-            NodeId = agent.Membership.NodeId,
-            NodeName = agent.Membership.NodeName,
-            Underlay = HostFacts.Underlay(agent.Membership.HostAddress, agent.Membership.Address),
-            Role = agent.Membership.Role,
-            Witness = agent.IsWitness,
+            ClusterId = local.Membership.ClusterId,
+            NodeId = local.Membership.NodeId,
+            NodeName = local.Membership.NodeName,
+            Underlay = HostFacts.Underlay(local.Membership.HostAddress, local.Membership.Address),
+            Role = local.Membership.Role,
+            Witness = local.IsWitness,
             RegistryRevision = snapshot.Revision,
             AppliedRevision = applied,
-            ComparedRevision = agent.Reconciler.ComparedRevision,
+            ComparedRevision = reconciler.ComparedRevision,
             ManagersReachable = since < SummaryView.ManagerTimeout,
             SecondsSinceManager = since?.TotalSeconds,
             Managers = snapshot.Managers.Select(node => HostPort.Format(node.Address, node.ApiPort)).ToList() is { Count: > 0 } managers
                 ? managers
-                : agent.Membership.Managers,
-            ClockSkewMs = agent.Heartbeat.ClockSkewMs,
+                : local.Membership.Managers,
+            ClockSkewMs = heartbeat.ClockSkewMs,
             Parts = parts,
-            Health = SummaryView.Of(agent.Follower),
+            Health = SummaryView.Of(local.Follower),
             Nodes = lags ?? [.. snapshot.Nodes.Values.OrderBy(node => node.Name, StringComparer.Ordinal).Select(node => new NodeLag
             {
                 Name = node.Name,
@@ -50,59 +52,23 @@ internal static class StatusBuilder
                 Role = node.Role,
                 Witness = node.Witness,
                 Address = node.Address,
-                AppliedRevision = node.Id == agent.Membership.NodeId ? applied : 0,
-                Lag = node.Id == agent.Membership.NodeId ? snapshot.Revision - applied : 0,
+                AppliedRevision = node.Id == local.Membership.NodeId ? applied : 0,
+                Lag = node.Id == local.Membership.NodeId ? snapshot.Revision - applied : 0,
             })],
             Networks = [.. snapshot.Networks.Values.OrderBy(network => network.Name, StringComparer.Ordinal)
-                .Select(network => OfNetwork(agent, snapshot, network))],
+                .Select(network => OfNetwork(snapshot, network))],
             Services = [.. snapshot.Services.Values.OrderBy(service => service.Name, StringComparer.Ordinal)
-                .Select(service => OfService(snapshot, service, agent.PeerProber.Routes, paths[service.Id].FirstOrDefault()))],
+                .Select(service => OfService(snapshot, service, prober.Routes, paths[service.Id].FirstOrDefault()))],
             PendingRemovals = pending.Contains(true) ? [.. pending[true]] : null,
-            Missing = [.. agent.Features.Where(feature => !feature.Present).Select(feature => $"{feature.Name}: {feature.Otherwise}")],
+            Missing = [.. features.Where(feature => !feature.Present).Select(feature => $"{feature.Name}: {feature.Otherwise}")],
         };
     }
 
-    /// <param name="runtimes">Null for a container runtime that is not in use.</param>
-    public static IReadOnlyList<PartStatus> Parts(NodeAgent agent, IEnumerable<PartStatus?> runtimes,
-        IReadOnlyList<ListenerFailure> listeners, RecoveryFindings recovery)
+    private NetworkStatus OfNetwork(Snapshot snapshot, Network network)
     {
-        var (snapshot, applied) = (agent.Follower.Current, agent.Reconciler.AppliedRevision);
-        var reachable = agent.Follower.SinceContact < SummaryView.ManagerTimeout;
-        var pending = agent.Journal.Pending.ToLookup(entry => entry.Edit.IsRemoval);
-        return
-        [
-            .. agent.Plane.Parts.Select(part => part.Name == "dns" ? UpstreamFindings.Apply(part, agent.Dns.Outages, snapshot) : part),
-            VipExplainer.Part(agent),
-            new PartStatus
-            {
-                Name = "agent",
-                Revision = applied,
-                Ok = reachable && !agent.Follower.Stale && pending.Count == 0,
-                LastError = !reachable
-                    ? $"{agent.Heartbeat.Trouble ?? "managers unreachable"}; using cached cluster state" +
-                    (agent.Heartbeat.IsNodeRemoved ? "" : $"; {Doctor.MovedManagers}")
-                    : agent.Follower.Stale ? "the managers have lost quorum; this node's cluster state may be out of date" : null,
-                Detail = $"{pending[true].Count()} endpoint removals pending, " +
-                    (pending.Contains(false) ? $"{pending[false].Count()} endpoints waiting for a manager, " : "") +
-                    $"heartbeat delay {agent.Heartbeat.LatenessMs:0.0} ms (max {agent.Heartbeat.WorstLatenessMs:0} ms)",
-            },
-            .. IdentityFindings.Part(agent, applied),
-            .. recovery.Parts(),
-            .. DiskAndClock.Part(agent.Events.StateDirectory),
-            .. TunnelFindings.Part(agent, applied),
-            .. PeerFindings.Parts(agent, applied),
-            LoopHealth.Part(applied),
-            .. runtimes.OfType<PartStatus>(),
-            .. listeners.Select(failure => failure.Part with { Revision = applied }),
-            .. DamagedFiles.Parts(agent.Events.StateDirectory),
-        ];
-    }
-
-    private static NetworkStatus OfNetwork(NodeAgent agent, Snapshot snapshot, Network network)
-    {
-        var netns = ObjectNames.Netns(agent.Membership.NodeId, network);
+        var netns = ObjectNames.Netns(local.Membership.NodeId, network);
         var endpoints = snapshot.EndpointsOf(network).Where(endpoint => endpoint.Kind == EndpointKind.Container).ToList();
-        var local = endpoints.Count(endpoint => endpoint.NodeId == agent.Membership.NodeId);
+        var own = endpoints.Count(endpoint => endpoint.NodeId == local.Membership.NodeId);
         return new NetworkStatus
         {
             Name = network.Name,
@@ -110,8 +76,8 @@ internal static class StatusBuilder
             Subnets = string.Join(", ", new[] { network.Subnet4?.ToString(), network.Subnet6?.ToString() }.OfType<string>()),
             Present = NamedNamespaces.Exists(netns),
             Netns = netns,
-            LocalEndpoints = local,
-            RemoteEndpoints = endpoints.Count - local,
+            LocalEndpoints = own,
+            RemoteEndpoints = endpoints.Count - own,
         };
     }
 

@@ -6,16 +6,16 @@ using OverlayNet.Overlay;
 namespace OverlayNet.Daemon.Diagnosis;
 
 /// <summary>What status, doctor and metrics say of the tunnel.</summary>
-internal static class TunnelFindings
+internal sealed class TunnelFindings(NodeContext local, TunnelKeys? tunnelKeys, KeyRotation? keyRotation, PeerProber prober)
 {
-    public static TunnelReport Report(NodeAgent agent)
+    public TunnelReport Report()
     {
-        if (agent.TunnelKeys is not { Current: var keys } own)
+        if (tunnelKeys is not { Current: var keys } own)
             return new TunnelReport(0, false, null, []);
-        var (generation, now) = (keys.Active.Public.Generation, agent.Time.GetUtcNow());
+        var (generation, now) = (keys.Active.Public.Generation, local.Time.GetUtcNow());
         var device = TunnelDevices.Read(ObjectNames.TunnelNetns(keys.NodeId))
             .GetValueOrDefault(ObjectNames.TunnelDevice(keys.NodeId, generation));
-        var snapshot = agent.Follower.Current;
+        var snapshot = local.Follower.Current;
         var nodes = snapshot.Nodes.Values.Select(node => (node.Name, node.Tunnel)).Concat(snapshot.Peers.Values
             .SelectMany(peer => peer.Site.Nodes, (peer, node) => (Name: $"{peer.Name}/{node.Name}", Tunnel: (NodeTunnel?)node.Tunnel)));
         var peers =
@@ -24,20 +24,20 @@ internal static class TunnelFindings
             select new TunnelPeerReport(node.Name, peer.PublicKey, $"{peer.Endpoint}", peer.HasSession(now),
                 peer.HandshakeUnixSeconds == 0 ? null : now.ToUnixTimeSeconds() - peer.HandshakeUnixSeconds,
                 peer.ReceivedBytes, peer.SentBytes);
-        return new TunnelReport(generation, own.Userspace, agent.KeyRotation!.WaitsFor,
+        return new TunnelReport(generation, own.Userspace, keyRotation!.WaitsFor,
             [.. peers.OrderBy(peer => peer.Node, StringComparer.Ordinal)]);
     }
 
     /// <summary>Nothing while the tunnel is not in use.</summary>
-    public static IEnumerable<PartStatus> Part(NodeAgent agent, long revision)
+    public IEnumerable<PartStatus> Part(long revision)
     {
-        if (Report(agent) is not { Peers.Count: > 0 } report)
+        if (Report() is not { Peers.Count: > 0 } report)
             yield break;
-        var silent = Silent(agent, report).Select(peer => peer.Node).ToList();
+        var silent = Silent(report).Select(peer => peer.Node).ToList();
         var indirect = report.Peers.Where(peer => !peer.Connected).Select(peer => peer.Node).Intersect(
-            from peer in agent.Follower.Current.Peers.Values
+            from peer in local.Follower.Current.Peers.Values
             from node in peer.Site.Nodes
-            where agent.PeerProber.Routes.To(peer, node) > 0
+            where prober.Routes.To(peer, node) > 0
             select $"{peer.Name}/{node.Name}").Count();
         yield return new PartStatus
         {
@@ -52,35 +52,35 @@ internal static class TunnelFindings
         };
     }
 
-    public static IEnumerable<Finding> Of(NodeAgent agent)
+    public IEnumerable<Finding> All()
     {
-        var report = Report(agent);
-        if (agent.TunnelKeys is null && agent.Follower.Current.Networks.Values.FirstOrDefault(one => one.Encrypted) is { } network)
+        var report = Report();
+        if (tunnelKeys is null && local.Follower.Current.Networks.Values.FirstOrDefault(one => one.Encrypted) is { } network)
             yield return Found("error", "tunnel.missing", network.Name,
                 "WireGuard is not available on this node, so it cannot attach containers to this encrypted network or serve the " +
                     "network's published ports",
                 EncryptionRules.WireGuardRemedy);
-        if (agent.TunnelKeys is null && agent.Follower.Current.Peers.Values.MinBy(peer => peer.Name) is { } other)
+        if (tunnelKeys is null && local.Follower.Current.Peers.Values.MinBy(peer => peer.Name) is { } other)
             yield return Found("error", "tunnel.missing", other.Name,
                 "WireGuard is not available on this node, so it can neither use nor serve the services shared with this peer cluster",
                 EncryptionRules.WireGuardRemedy);
         if (report is { Userspace: true, Peers.Count: > 0 })
-            yield return Found("warning", "tunnel.userspace", agent.Membership.NodeName,
+            yield return Found("warning", "tunnel.userspace", local.Membership.NodeName,
                 "encryption runs in user space (wireguard-go), which uses about 60 times the CPU of an unencrypted network",
                 "use a kernel with WireGuard support");
-        foreach (var peer in Silent(agent, report))
+        foreach (var peer in Silent(report))
             yield return Found("error", "tunnel.peer-silent", peer.Node,
                 $"no WireGuard handshake with {peer.Endpoint} (public key {peer.PublicKey}), " +
                     $"so encrypted networks cannot reach {peer.Node}",
-                $"allow UDP to {peer.Endpoint}, and from {peer.Node} to port {agent.TunnelKeys!.Current.Active.Public.Port} on this node");
+                $"allow UDP to {peer.Endpoint}, and from {peer.Node} to port {tunnelKeys!.Current.Active.Public.Port} on this node");
     }
 
     /// <summary>This cluster's ready nodes. Another is a finding by itself, and a peer's node may be behind a gateway.</summary>
-    public static IEnumerable<TunnelPeerReport> Expected(NodeAgent agent, TunnelReport report) =>
-        report.Peers.Where(peer => agent.Follower.Current.Find(Kinds.Node, peer.Node).Value?.State == NodeState.Ready);
+    public IEnumerable<TunnelPeerReport> Expected(TunnelReport report) =>
+        report.Peers.Where(peer => local.Follower.Current.Find(Kinds.Node, peer.Node).Value?.State == NodeState.Ready);
 
-    private static IEnumerable<TunnelPeerReport> Silent(NodeAgent agent, TunnelReport report) =>
-        Expected(agent, report).Where(peer => !peer.Connected);
+    private IEnumerable<TunnelPeerReport> Silent(TunnelReport report) =>
+        Expected(report).Where(peer => !peer.Connected);
 
     private static Finding Found(string severity, string check, string @object, string message, string remedy) =>
         new() { Severity = severity, Check = check, Object = @object, Message = message, Remedy = remedy };

@@ -10,7 +10,7 @@ using OverlayNet.Vip.Vrrp;
 namespace OverlayNet.Daemon.Diagnosis;
 
 /// <summary>Composes what <c>overlaynet vip explain</c> shows: this node's view, which is the only one that counts for its gate.</summary>
-internal static class VipExplainer
+internal sealed class VipExplainer(NodeContext local, FloatingVipRunner runner)
 {
     private const string JustStarted = "started";
 
@@ -21,20 +21,20 @@ internal static class VipExplainer
 
     /// <param name="reference">Name or id; null: all.</param>
     /// <exception cref="RegistryException">There is no such VIP.</exception>
-    public static List<VipExplanation> Explain(NodeAgent agent, string? reference)
+    public List<VipExplanation> Explain(string? reference)
     {
-        var snapshot = agent.Follower.Current;
+        var snapshot = local.Follower.Current;
         IEnumerable<FloatingVip> vips = reference is null
             ? snapshot.Vips.Values.OrderBy(vip => vip.Name, StringComparer.Ordinal)
             : [Resolve.Vip(snapshot, reference)];
-        return [.. vips.Select(vip => WithClusterView(Explain(agent, snapshot, vip), agent, snapshot, vip))];
+        return [.. vips.Select(vip => WithClusterView(Explain(snapshot, vip), snapshot, vip))];
     }
 
     /// <summary>One line of <c>overlaynet status</c>.</summary>
-    public static PartStatus Part(NodeAgent agent)
+    public PartStatus Part()
     {
-        var snapshot = agent.Follower.Current;
-        var explained = snapshot.Vips.Values.OrderBy(vip => vip.Name, StringComparer.Ordinal).Select(vip => Explain(agent, snapshot, vip))
+        var snapshot = local.Follower.Current;
+        var explained = snapshot.Vips.Values.OrderBy(vip => vip.Name, StringComparer.Ordinal).Select(vip => Explain(snapshot, vip))
             .Where(vip => vip.State != "absent").ToList();
         var wrong = explained.FirstOrDefault(vip => vip.Failure is not null);
         return new PartStatus
@@ -48,10 +48,10 @@ internal static class VipExplainer
     }
 
     /// <summary>Adds what concerns other nodes, which <c>status</c> does not need.</summary>
-    private static VipExplanation WithClusterView(VipExplanation explanation, NodeAgent agent, Snapshot snapshot, FloatingVip vip)
+    private VipExplanation WithClusterView(VipExplanation explanation, Snapshot snapshot, FloatingVip vip)
     {
-        var hasMajority = !agent.Follower.Stale && agent.Follower.SinceContact < ManagerSilence;
-        var ownership = VipOwnershipView.Of(snapshot, vip, agent.Membership.NodeId, OwnVipReports.Of(agent.FloatingVips, vip),
+        var hasMajority = !local.Follower.Stale && local.Follower.SinceContact < ManagerSilence;
+        var ownership = VipOwnershipView.Of(snapshot, vip, local.Membership.NodeId, OwnVipReports.Of(runner, vip),
             explanation.Holder, hasMajority);
         var risks = VipRisks.Of(snapshot, vip);
         List<string> remarks =
@@ -71,15 +71,14 @@ internal static class VipExplainer
         };
     }
 
-    private static VipExplanation Explain(NodeAgent agent, Snapshot snapshot, FloatingVip vip)
+    private VipExplanation Explain(Snapshot snapshot, FloatingVip vip)
     {
-        var runner = agent.FloatingVips;
         var set = vip.LeaseSet;
-        var node = snapshot.Nodes.GetValueOrDefault(agent.Membership.NodeId);
+        var node = snapshot.Nodes.GetValueOrDefault(local.Membership.NodeId);
         var holder = snapshot.VipHolders.GetValueOrDefault(set);
         var seen = runner.Seen(set);
         List<string> remarks = [.. Standing(vip)];
-        if (agent.Follower.Stale && vip.Mode == FloatingVipMode.Fenced)
+        if (local.Follower.Stale && vip.Mode == FloatingVipMode.Fenced)
             remarks.Add("the managers have no majority, so the holder shown is the last known one; its lease cannot be renewed");
         var explanation = new VipExplanation
         {
@@ -92,7 +91,7 @@ internal static class VipExplainer
             EqualPriorities = vip.EqualPriorities,
             OnTakeover = vip.OnTakeover,
             Mode = vip.Mode,
-            Node = agent.Membership.NodeName,
+            Node = local.Membership.NodeName,
             State = "absent",
             Reason = node is { Witness: true } ? "this node is a witness, which holds no floating VIPs"
                 : node is null || vip.PriorityOf(node) == 0
@@ -129,9 +128,9 @@ internal static class VipExplainer
         explanation = explanation with
         {
             Unheld = explanation.Holder is null && explanation.SecondsInState > Math.Max(NobodyAfterSeconds, electionSeconds)
-                && (!isHeld || agent.Follower.Stale),
+                && (!isHeld || local.Follower.Stale),
         };
-        return explanation with { Failure = FailureOf(explanation, instance, vip, agent.Follower.IsFollowing) };
+        return explanation with { Failure = FailureOf(explanation, instance, vip, local.Follower.IsFollowing) };
     }
 
     /// <param name="knowsLeases">False: a node that seems to be a rival may have got the lease since.</param>

@@ -5,6 +5,7 @@ using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
@@ -14,7 +15,8 @@ namespace OverlayNet.Daemon.Hosting;
 /// <param name="gate">Held by whatever replaces the identity.</param>
 /// <param name="manager">Gives null on a worker.</param>
 internal sealed partial class CertificateKeeper(
-    string state, IdentityHolder holder, SemaphoreSlim gate, NodeAgent agent, Func<ManagerPart?> manager, ILogger logger)
+    string state, IdentityHolder holder, SemaphoreSlim gate, NodeContext local, RegistryClient registry, Func<ManagerPart?> manager,
+    ILogger logger)
 {
     private static readonly TimeSpan Retry = TimeSpan.FromSeconds(1), RebuildTime = TimeSpan.FromMinutes(2);
 
@@ -46,7 +48,7 @@ internal sealed partial class CertificateKeeper(
         holder.Replace(identity);
         (_answer, SigningFailure) = (null, null);
         if (manager() is not null && trust != identity.TrustHash)
-            _replaced = (trust, agent.Time.GetTimestamp());
+            _replaced = (trust, local.Time.GetTimestamp());
     }
 
     /// <param name="isConnected">Whether the node follows a manager that has a majority.</param>
@@ -81,8 +83,8 @@ internal sealed partial class CertificateKeeper(
 
     private async Task UpdateAsync(Func<bool> isConnected, CancellationToken stop)
     {
-        var (answer, now) = (LastAnswer, agent.Time.GetUtcNow());
-        if (answer?.Trust == _replaced.Trust && agent.Time.GetElapsedTime(_replaced.At) < RebuildTime)
+        var (answer, now) = (LastAnswer, local.Time.GetUtcNow());
+        if (answer?.Trust == _replaced.Trust && local.Time.GetElapsedTime(_replaced.At) < RebuildTime)
             answer = null;
         var hasExpired = Identity.Certificate.NotAfter < now;
         if (answer?.Trust is { } trust && trust != Identity.TrustHash && !hasExpired && !await TryTrustAsync(trust, stop))
@@ -108,7 +110,7 @@ internal sealed partial class CertificateKeeper(
 
     private async Task<bool> TryTrustAsync(string hash, CancellationToken stop)
     {
-        using var response = await agent.Registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Get, "/v1/ca"), stop);
+        using var response = await registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Get, "/v1/ca"), stop);
         var pem = await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(stop);
         if (TrustBundle.Hash(TrustBundle.Parse(pem)) != hash)
             return false;
@@ -121,7 +123,7 @@ internal sealed partial class CertificateKeeper(
     {
         var membership = Identity.Membership;
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var answer = await agent.Registry.CertificateAsync(membership.NodeId, NodeKeys.CreateRequest(key, membership.NodeName), stop);
+        var answer = await registry.CertificateAsync(membership.NodeId, NodeKeys.CreateRequest(key, membership.NodeName), stop);
         // Another role comes with its own certificate.
         if (answer.Role == membership.Role)
             Use(answer.Certificate, key);
@@ -149,7 +151,7 @@ internal sealed partial class CertificateKeeper(
         holder.Replace(NodeIdentity.Replace(state, Identity.Membership, certificate, key));
         var end = Identity.Certificate.NotAfter.ToUniversalTime();
         Log.Renewed(logger, end);
-        agent.Events.Append("node", "certificate-renewed", Identity.Membership.NodeName, $"node certificate valid until {end:u}");
+        local.Events.Append("node", "certificate-renewed", Identity.Membership.NodeName, $"node certificate valid until {end:u}");
     }
 
     private static partial class Log

@@ -19,13 +19,13 @@ internal sealed partial class ConfigurationReload(
             var summary = string.Join("; ", report.Describe());
             var level = report is { NeedsRestart: [], NoEffect: [] } ? LogLevel.Information : LogLevel.Warning;
             Log.Reloaded(logger, level, summary);
-            member?.Agent.Events.Append("daemon", "reload", member.Agent.Membership.NodeName, summary);
+            member?.Local.Events.Append("daemon", "reload", member.Local.Membership.NodeName, summary);
             return report;
         }
         catch (Exception e) when (e is ConfigurationException or IOException or UnauthorizedAccessException)
         {
             Log.NotReloaded(logger, e.Reason());
-            member?.Agent.Events.Append("daemon", "reload-failed", member.Agent.Membership.NodeName, e.Reason());
+            member?.Local.Events.Append("daemon", "reload-failed", member.Local.Membership.NodeName, e.Reason());
             throw new RegistryException(StatusCodes.Status400BadRequest, new ErrorBody
             {
                 Code = "invalid-configuration",

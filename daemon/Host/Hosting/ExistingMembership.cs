@@ -4,7 +4,6 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
-using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Hosting;
 
@@ -43,7 +42,7 @@ internal sealed class ExistingMembership(Member member, TimeProvider time)
         var token = target.ReadToken() is { } text ? JoinClient.ParseToken(text) : null;
         var hosts = target.Hosts.Select(JoinClient.ParseHost).ToList();
         Self.RefuseOther(request.NodeName, request.Address, request.AdvertiseAddress);
-        if (request.Witness && !member.Agent.IsWitness)
+        if (request.Witness && !member.Local.IsWitness)
             throw Refuse.Conflict("already-member", "witness", null, "this host is already a member of a cluster, and is not a witness",
                 "leave --witness out, or run 'overlaynet leave' first");
         if (member.Identity.Certificate.NotAfter < time.GetUtcNow()

@@ -60,7 +60,7 @@ internal static class LocalApi
             return PassOnAsync(call.Context, member, HealthRoutes.WaitOf(call));
         // As in Swarm. A manager would refuse it as well; said here it also holds while none answers.
         var managers = member.Services.Current.Managers.Select(node => $"{node.Name} ({node.Address})");
-        throw Refuse.Conflict("not-a-manager", "node", member.Agent.Membership.NodeName,
+        throw Refuse.Conflict("not-a-manager", "node", member.Local.Membership.NodeName,
             "this node is a worker, and this command must run on a manager",
             $"run the command on a manager: {string.Join(", ", managers)}");
     }

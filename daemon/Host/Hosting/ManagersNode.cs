@@ -15,7 +15,7 @@ internal sealed class ManagersNode(NodeAgent agent) : IManagersNode
 
     public Snapshot Committed => agent.Follower.Committed;
 
-    public bool IsWitness => agent.IsWitness;
+    public bool IsWitness => agent.Local.IsWitness;
 
     public IPeerRoutes PeerRoutes => agent.PeerProber.Routes;
 

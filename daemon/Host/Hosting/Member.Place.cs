@@ -57,7 +57,7 @@ internal sealed partial class Member
         {
             _identityGate.Release();
         }
-        Agent.Membership = _identity.Current.Membership;
+        Local.Membership = _identity.Current.Membership;
         Log.Moved(_loggers.CreateLogger<Member>(), self.Name, self.Address, before.NodeName, before.Address);
         _events.Append("node", "move", self.Name,
             $"node name or address changed from {before.NodeName} at {before.Address} to {self.Name} at {self.Address}");

@@ -73,17 +73,18 @@ internal sealed partial class Member : IAsyncDisposable
         var session = new OwnSession(options.State, time, loggers.CreateLogger<OwnSession>());
         _place = new OwnPlace(options.State, options.NodeName, options.NodeAddress, time, options.AdvertiseAddress);
         var client = new RegistryClient(_http, selector, time, session) { Known = () => Agent!.Follower.Committed };
-        Agent = new NodeAgent(options, identity.Membership, client, events, time, loggers, _identity,
-            agent => options.ConsulListen is null ? null : new ConsulZone(agent));
-        Consul = new ConsulRuntime(Agent, options, time);
+        Agent = new NodeAgent(options, identity.Membership, client, events, time, loggers, _identity);
+        Integrations = new IntegrationsNode(Agent);
+        Reports = new MemberReports(this, options);
+        Consul = new ConsulRuntime(Integrations, options, time);
         Agent.Follower.Twin = () => Registry?.Current;
-        Agent.Trust = () => new NodeTrust(TrustInEffect, _identity.Current.Issuer);
-        Agent.StoreState = () => _manager is not { } manager ? null
+        Agent.Composer.Trust = () => new NodeTrust(TrustInEffect, _identity.Current.Issuer);
+        Agent.Composer.StoreState = () => _manager is not { } manager ? null
             : manager.StoreProblem is not null ? ManagerStores.Closed
             : manager.Store.IsExternal ? ManagerStores.External
             : null;
         _certificates = new CertificateKeeper(
-            options.State, _identity, _identityGate, Agent, () => _manager, loggers.CreateLogger<Member>());
+            options.State, _identity, _identityGate, Local, client, () => _manager, loggers.CreateLogger<Member>());
         Agent.Heartbeat.Answered += _certificates.Heard;
         _copy = new ManagerApiServices(null, null, null)
         {
@@ -111,10 +112,14 @@ internal sealed partial class Member : IAsyncDisposable
     public ManagerApiServices Services => _manager is null ? _copy with { Starting = null } : _manager.Services ?? _copy;
 
     public NodeAgent Agent { get; }
+    public NodeContext Local => Agent.Local;
+    public IntegrationsNode Integrations { get; }
+    public MemberReports Reports { get; }
 
     public NodeIdentity Identity => _identity.Current;
 
-    public RecoveryFindings Recovery => new(Agent, Identity, _directory, _manager, _certificates.SigningFailure);
+    public RecoveryFindings Recovery =>
+        new(Local, Agent.Heartbeat, Agent.Registry.Session, Identity, _directory, _manager, _certificates.SigningFailure);
 
     private bool IsConnected => Agent is { Heartbeat.Trouble: null, Follower: { Stale: false, IsFollowing: true } };
 
@@ -146,12 +151,12 @@ internal sealed partial class Member : IAsyncDisposable
             member.LookAtHost();
             member.Consul.Start(member._loops);
             member.Agent.Start();
-            member.Podman = new PodmanFollower(options.PodmanSocket, member.Agent, time, loggers.CreateLogger<PodmanFollower>());
+            member.Podman = new PodmanFollower(options.PodmanSocket, member.Integrations, time, loggers.CreateLogger<PodmanFollower>());
             member.Agent.Attachments.AwaitsRuntime = () => member.Podman.IsAvailable;
             member.Podman.Start();
             member.Docker = options.DockerPluginSocket is null
                 ? null
-                : DockerRuntime.Start(options, member.Agent, member.NodeHttp, time, loggers);
+                : DockerRuntime.Start(options, member.Integrations, member.NodeHttp, time, loggers);
             member._loops.Start(
                 new Loop("role", member.FollowRoleAsync) { WakeOn = () => [member.Agent.Follower.Changed] },
                 member._certificates.Watch(() => member.IsConnected),
@@ -170,7 +175,7 @@ internal sealed partial class Member : IAsyncDisposable
     public async Task RejoinAsync(JoinClusterRequest request, string token, string host, CancellationToken cancel)
     {
         var membership = Identity.Membership;
-        if (Agent.Registry.Session is { IsCopy: true } || (request.Witness && !Agent.IsWitness))
+        if (Agent.Registry.Session is { IsCopy: true } || (request.Witness && !Local.IsWitness))
             throw JoinClient.AlreadyMember(membership);
         if (JoinToken.Parse(token) is null)
             throw Refuse.Conflict("already-member", "token", null,
@@ -187,7 +192,7 @@ internal sealed partial class Member : IAsyncDisposable
                 AdvertiseAddress = membership.Address,
                 ApiPort = _options.ApiPort,
                 Dc = Agent.Follower.Committed.Nodes.GetValueOrDefault(membership.NodeId)?.Dc ?? membership.Dc,
-                Witness = Agent.IsWitness,
+                Witness = Local.IsWitness,
                 Previous = Identity,
                 RequireEtcd = new EtcdPreflight(_options, _time).RequireAsync,
             }, cancel));
@@ -196,13 +201,13 @@ internal sealed partial class Member : IAsyncDisposable
         {
             _identityGate.Release();
         }
-        Agent.Membership = Identity.Membership;
+        Local.Membership = Identity.Membership;
         _directory.PointTo(Identity.Membership.Managers);
         Agent.Heartbeat.Wake();
         _events.Append("node", "rejoin", membership.NodeName, $"joined the cluster again through {host}");
         // So that the operator's next command finds the node connected, and in its role.
         bool IsSettled() => IsConnected
-            && Agent.Follower.Committed.Nodes.GetValueOrDefault(membership.NodeId)?.Role == Agent.Membership.Role
+            && Agent.Follower.Committed.Nodes.GetValueOrDefault(membership.NodeId)?.Role == Local.Membership.Role
             && _certificates.LastAnswer is { MustReport: not true } answer && Agent.Follower.Committed.Revision >= answer.Revision;
         for (var begun = _time.GetTimestamp(); !IsSettled() && _time.GetElapsedTime(begun) < RejoinTimeout;)
             await Task.Delay(Look / 10, _time, cancel);
@@ -293,9 +298,9 @@ internal sealed partial class Member : IAsyncDisposable
             _identity.Current.Membership.HostAddress, _options.ApiPort,
             listen => new HandshakeQueue(_time).UseHttps(listen, ClusterTls.CreateServer(_identity, RefusedCertificate))));
         map(_remote);
-        ManagersViewRoute.Map(_remote, Agent, _manager, _directory);
-        RemoteDiagnosisRoutes.Map(_remote, () => Services with { Starting = null }, Agent, _captures, _paths, _host, _probes);
-        TrafficRoutes.Map(_remote, () => Services with { Starting = null }, Agent);
+        ManagersViewRoute.Map(_remote, Local, _manager, _directory);
+        RemoteDiagnosisRoutes.Map(_remote, () => Services with { Starting = null }, Local, _captures, _paths, _host, _probes);
+        TrafficRoutes.Map(_remote, () => Services with { Starting = null }, Local, Agent.Plane);
         NetworkUsers.Map(_remote, () => Services with { Starting = null }, () => Docker?.Users);
         EtcdPreflightRoute.Map(_remote, new EtcdPreflight(_options, _time), _identity);
         await _remote.StartAsync();
@@ -355,7 +360,7 @@ internal sealed partial class Member : IAsyncDisposable
         {
             _identityGate.Release();
         }
-        Agent.Membership = _identity.Current.Membership;
+        Local.Membership = _identity.Current.Membership;
         Log.Role(_loggers.CreateLogger<Member>(), role);
         _events.Append("node", role == NodeRole.Manager ? "promote" : "demote", membership.NodeName,
             "the node's daemon has switched to its new role (manager or worker)");
@@ -385,7 +390,7 @@ internal sealed partial class Member : IAsyncDisposable
         {
             _identityGate.Release();
         }
-        Agent.Membership = Identity.Membership;
+        Local.Membership = Identity.Membership;
         await StopListenerAsync();
     }
 

@@ -4,6 +4,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Hosting;
@@ -18,13 +19,13 @@ internal sealed partial class NodeDaemon
         try
         {
             var member = _member ?? throw NotMember();
-            var self = member.Agent.Membership;
+            var self = member.Local.Membership;
             var known = member.Services.Current;
             // On a copy of another machine's state what the registry has is that machine's.
             if (!force && member.Agent.Registry.Session?.Refusal is null)
                 Departure.Check(known, self);
             var isOnlyManager = Departure.IsOnlyManager(known, self);
-            var left = isOnlyManager ? null : await RemoveFromRegistryAsync(member.Agent, self, force, cancellation);
+            var left = isOnlyManager ? null : await RemoveFromRegistryAsync(member.Agent.Registry, self, force, cancellation);
             await LeaveStoreAsync(member, force || isOnlyManager, cancellation);
             if (!isOnlyManager && member.Agent.Registry.Session?.Refusal is null && known.Nodes.TryGetValue(self.NodeId, out var node))
                 warn(FormerManager.Warning(node, member.Identity.Authorities));
@@ -66,18 +67,18 @@ internal sealed partial class NodeDaemon
     }
 
     /// <returns>With <paramref name="force"/>, what a manager has to do because none did it; null: nothing.</returns>
-    private static async Task<ErrorBody?> RemoveFromRegistryAsync(NodeAgent agent, Membership self, bool force,
+    private static async Task<ErrorBody?> RemoveFromRegistryAsync(RegistryClient registry, Membership self, bool force,
         CancellationToken cancellation)
     {
         var later = $"'overlaynet node rm --force {self.NodeName}' on a manager";
         ErrorBody refusal;
         try
         {
-            using var first = await agent.Registry.ForwardAsync(
+            using var first = await registry.ForwardAsync(
                 () => new HttpRequestMessage(HttpMethod.Post, $"/v1/nodes/{self.NodeId}/leave"), cancellation);
             // A manager of an older release does not know that, and lets only managers remove nodes.
             using var second = first.StatusCode != HttpStatusCode.NotFound ? null
-                : await agent.Registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Delete, $"/v1/nodes/{self.NodeId}?force=true"),
+                : await registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Delete, $"/v1/nodes/{self.NodeId}?force=true"),
                     cancellation);
             var response = second ?? first;
             // Gone already: removed on a manager, or by an attempt that did not come to its end.

@@ -35,14 +35,14 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     private StateLock? _lock;
     private WebApplication? _local;
     private EventLog? _events, _audit;
-    private readonly MetricsPage _metrics = new(time);
+    private readonly MetricsPage _metrics = new();
     private IDisposable? _tracing;
     private Member? _member;
 
     public bool Alive => _member is not { } member || member.Agent.Reconciler.BusyFor < MaxApplyTime;
 
     /// <summary>What this node is, in a few words.</summary>
-    public string Summary => _member is { } member ? $"node {member.Agent.Membership.NodeName}" : "not a member of a cluster yet";
+    public string Summary => _member is { } member ? $"node {member.Local.Membership.NodeName}" : "not a member of a cluster yet";
 
     /// <summary>Where the options came from; null: they cannot be reloaded.</summary>
     public RunningConfiguration? Configuration { get; init; }
@@ -76,7 +76,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         // Before the socket answers, so that no reload opens them at the same time.
         await Listeners.ApplyAsync(_ => options);
         await _local.StartAsync();
-        var watch = new PartWatch(Parts, failed => _member?.Agent.FailedParts = failed);
+        var watch = new PartWatch(Parts, failed => _member?.Agent.Observations.FailedParts = failed);
         _ = watch.Loop.RunAsync(time, _local.Lifetime.ApplicationStopping);
         Log.Ready(_logger, options.Socket, Summary);
     }
@@ -102,12 +102,14 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         _tracing = TraceExport.Start(options.OtlpEndpoint, options.NodeName);
     }
 
-    public string Metrics() => _metrics.Write(_member?.Agent, _member?.Identity, _member?.Manager);
+    public string Metrics() => _metrics.Write(_member is { } member ? page => member.Reports.WriteMetrics(_metrics, page) : null);
 
     public Snapshot? Known =>
         _member is { } member && (member.Registry is not null || member.Agent.Follower.Synced) ? member.Services.Current : null;
 
-    public NodeAgent RequireAgent() => _member?.Agent ?? throw NotMember();
+    public NodeContext RequireMember() => (_member ?? throw NotMember()).Local;
+
+    public NodeServices Services => (_member ?? throw NotMember()).Reports.Services;
 
     public HttpClient PeerHttp => (_member ?? throw NotMember()).Http;
 
@@ -117,21 +119,16 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     {
         IReadOnlyList<PartStatus> parts = [.. Parts(), .. Archive.Parts()];
         return _member is { } member
-            ? StatusBuilder.Build(member.Agent, member.Registry?.Heartbeats.NodeLags(), parts)
+            ? member.Reports.Status.Build(member.Registry?.Heartbeats.NodeLags(), parts)
             : new StatusReport { Daemon = "running", Pid = Environment.ProcessId, Version = Protocol.Release, Parts = parts };
     }
 
-    public IReadOnlyList<PartStatus> Parts() => _member is { } member
-        ? StatusBuilder.Parts(member.Agent, [member.Docker?.Status(_dockerPluginError), member.Podman?.Status(), member.Consul.Status],
-            Listeners.Failures, member.Recovery)
-        : [];
+    public IReadOnlyList<PartStatus> Parts() => _member?.Reports.Parts(_dockerPluginError, Listeners.Failures) ?? [];
 
-    public DoctorReport Doctor() =>
-        new Doctor(RequireAgent(), options, time, _member?.Docker, _dockerPluginError, _member?.Podman, Listeners.Failures,
-            _member!.Recovery).Examine();
+    public DoctorReport Doctor() => (_member ?? throw NotMember()).Reports.Examine(_dockerPluginError, Listeners.Failures);
 
     public FirewallReport Firewall() =>
-        FirewallNeeds.Of(options, _member?.Agent.Membership.HostAddress ?? options.NodeAddress, Known, _member?.Agent.IsWitness == true);
+        FirewallNeeds.Of(options, _member?.Local.Membership.HostAddress ?? options.NodeAddress, Known, _member?.Local.IsWitness == true);
 
     public async Task<bool> InitAsync(InitRequest request, CancellationToken cancellation)
     {
@@ -233,7 +230,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     }
 
     public ManagerPart RequireManager() => _member is not { } member ? throw NotMember()
-        : member.Manager ?? throw Refuse.Conflict("not-a-manager", "node", member.Agent.Membership.NodeName,
+        : member.Manager ?? throw Refuse.Conflict("not-a-manager", "node", member.Local.Membership.NodeName,
             "this node is a worker, and this command must run on a manager",
             "run the command on a manager; see 'overlaynet node ls'");
 
@@ -364,7 +361,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     private void ThrowIfMember()
     {
         if (_member is { } member)
-            throw JoinClient.AlreadyMember(member.Agent.Membership);
+            throw JoinClient.AlreadyMember(member.Local.Membership);
     }
 
     internal static RegistryException NotMember() => Refuse.Conflict("not-a-member", "node", null, "this node is not a member of a " +

@@ -7,14 +7,14 @@ using OverlayNet.Daemon.Registry;
 namespace OverlayNet.Daemon.Metrics;
 
 /// <summary>The metrics of WireGuard tunnels and peer clusters.</summary>
-internal static class TunnelMetrics
+internal sealed class TunnelMetrics(NodeContext local, PeerProber prober, TunnelFindings tunnels, PeerFindings peerFindings)
 {
     private static readonly string[] Routes = [PeerRoutes.Word(0), PeerRoutes.Word(1), PeerRoutes.Word(null)];
 
-    public static void Write(Exposition page, NodeAgent agent)
+    public void Write(Exposition page)
     {
-        OfTunnel(page, agent, TunnelFindings.Report(agent));
-        var (snapshot, peers) = (agent.Follower.Current, PeerFindings.Reports(agent));
+        OfTunnel(page, tunnels.Report());
+        var (snapshot, peers) = (local.Follower.Current, peerFindings.Reports());
         page.Gauge("overlaynet_peer_up", "1 if this cluster's managers exchange state with those of a peer cluster",
             peers.Select(peer => new Sample(peer.Silence is null ? 1 : 0, ("peer", peer.Name))));
         page.Gauge("overlaynet_peer_nodes", "Nodes of a peer cluster, by this node's route to them",
@@ -26,18 +26,18 @@ internal static class TunnelMetrics
             from service in snapshot.Services.Values
             where PeeringRules.FailoverOf(service) is not null
             let network = snapshot.Networks[service.NetworkId]
-            where LocalNetworks.Builds(snapshot, agent.Membership.NodeId, network)
-            let active = snapshot.BackendsOf(service, agent.PeerProber.Routes).ActiveRemote?.Peer
+            where LocalNetworks.Builds(snapshot, local.Membership.NodeId, network)
+            let active = snapshot.BackendsOf(service, prober.Routes).ActiveRemote?.Peer
             from remote in service.Peering!.Remotes
             select new Sample(remote.Peer == active ? 1 : 0, ("network", network.Name), ("service", service.Name), ("peer", remote.Peer)));
     }
 
-    private static void OfTunnel(Exposition page, NodeAgent agent, TunnelReport tunnel)
+    private void OfTunnel(Exposition page, TunnelReport tunnel)
     {
         page.Gauge("overlaynet_tunnel_key_generation", "Generation number of this node's WireGuard key; 0 if the node cannot encrypt",
             tunnel.Generation);
         page.Gauge("overlaynet_tunnel_up", "1 if this node has a WireGuard session with a ready node of its own cluster",
-            TunnelFindings.Expected(agent, tunnel).Select(peer => new Sample(peer.Connected ? 1 : 0, ("node", peer.Node))));
+            tunnels.Expected(tunnel).Select(peer => new Sample(peer.Connected ? 1 : 0, ("node", peer.Node))));
         page.Gauge("overlaynet_tunnel_handshake_age_seconds",
             "Seconds since the last WireGuard handshake with a node; absent before the first handshake",
             ByNode(peer => peer.HandshakeAgeSeconds));

@@ -40,12 +40,12 @@ internal sealed class CaptureStream(string socket, string state)
     ];
 
     /// <exception cref="RegistryException">400: a value that is none; 409: too many captures, or the program refused.</exception>
-    public async Task AnswerAsync(ApiCall call, NodeAgent agent)
+    public async Task AnswerAsync(ApiCall call, NodeContext local)
     {
         var arguments = Arguments(call.Query);
         var max = Limit("megabytes", call.Query("megabytes"), 1, MaxMegabytes, DefaultMegabytes) * 1_000_000L;
         if (!await _places.WaitAsync(TimeSpan.Zero, call.Aborted))
-            throw Refuse.Conflict("too-many-captures", "node", agent.Membership.NodeName,
+            throw Refuse.Conflict("too-many-captures", "node", local.Membership.NodeName,
                 string.Create(CultureInfo.InvariantCulture, $"{Max} packet captures are already running on this node"),
                 "stop one of the running captures");
         try
@@ -54,15 +54,15 @@ internal sealed class CaptureStream(string socket, string state)
             using var process = Start(arguments);
             try
             {
-                agent.Events.Append("capture", "start", agent.Membership.NodeName,
+                local.Events.Append("capture", "start", local.Membership.NodeName,
                     $"packet capture started for {call.By} from {call.From}: {string.Join(' ', arguments)}");
-                await PassAsync(process, call.Context.Response, max, agent.Membership.NodeName, ends.Token);
+                await PassAsync(process, call.Context.Response, max, local.Membership.NodeName, ends.Token);
             }
             finally
             {
                 process.Kill();
                 await process.WaitForExitAsync(CancellationToken.None);
-                agent.Events.Append("capture", "end", agent.Membership.NodeName, $"packet capture for {call.By} ended");
+                local.Events.Append("capture", "end", local.Membership.NodeName, $"packet capture for {call.By} ended");
             }
         }
         catch (OperationCanceledException)

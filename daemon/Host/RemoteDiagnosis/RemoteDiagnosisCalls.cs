@@ -1,4 +1,3 @@
-using System.Net;
 using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
@@ -36,8 +35,8 @@ internal static class RemoteDiagnosisCalls
                 var family = call.Number("family") ?? 4;
                 if (family is not (4 or 6))
                     throw Refuse.Invalid("invalid-query", "family", Names.Text(family), "the IP version is not 4 or 6", "give 4 or 6");
-                var agent = daemon.RequireAgent();
-                var network = Resolve.Network(agent.Follower.Current,
+                var local = daemon.RequireMember();
+                var network = Resolve.Network(local.Follower.Current,
                     call.Query("network") ?? throw Refuse.Invalid("invalid-query", "network", null, "the parameter is required",
                         "give the name of the network to test"));
                 using var limit = Limit(call);
@@ -74,9 +73,9 @@ internal static class RemoteDiagnosisCalls
     private static async Task<PathReport> ProbeAsync(ILocalNode daemon, Node node, Network network, int family, CancellationToken cancel)
     {
         const int tokenOctets = 16;
-        var agent = daemon.RequireAgent();
+        var local = daemon.RequireMember();
         var token = RandomNumberGenerator.GetBytes(tokenOctets);
-        using var socket = PathSocket.Open(agent.Follower.Current, agent.Membership.NodeId, node.Id, network.Id, family, token);
+        using var socket = PathSocket.Open(local.Follower.Current, local.Membership.NodeId, node.Id, network.Id, family, token);
         using var content = JsonBody.Of(
             new PathProbeRequest { Network = network.Id, Family = family, Port = socket.Port, Token = Convert.ToHexString(token) },
             Default.PathProbeRequest);
@@ -100,7 +99,7 @@ internal static class RemoteDiagnosisCalls
     {
         var node = Other(daemon, call);
         // The other node would refuse it as well.
-        var membership = daemon.RequireAgent().Membership;
+        var membership = daemon.RequireMember().Membership;
         if (membership.Role != NodeRole.Manager)
             throw Refuse.Conflict("not-a-manager", "node", membership.NodeName,
                 "this node is a worker, and only managers can capture on other nodes",
@@ -132,9 +131,9 @@ internal static class RemoteDiagnosisCalls
 
     private static Node Other(ILocalNode daemon, ApiCall call)
     {
-        var agent = daemon.RequireAgent();
-        var node = Resolve.Node(agent.Follower.Current, call.Route("ref"));
-        return node.Id != agent.Membership.NodeId ? node : throw Refuse.Conflict("is-this-node", "node", node.Name,
+        var local = daemon.RequireMember();
+        var node = Resolve.Node(local.Follower.Current, call.Route("ref"));
+        return node.Id != local.Membership.NodeId ? node : throw Refuse.Conflict("is-this-node", "node", node.Name,
             "the target is the local node", "name another node; see 'overlaynet node ls'");
     }
 

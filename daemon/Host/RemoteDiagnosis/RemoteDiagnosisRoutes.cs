@@ -15,20 +15,20 @@ internal static class RemoteDiagnosisRoutes
     public const string Clock = "/v1/peer/clock", Capture = "/v1/peer/capture", Path = "/v1/peer/path", Doctor = "/v1/peer/doctor",
         TestPackets = "/v1/peer/test-packets";
 
-    public static void Map(IEndpointRouteBuilder app, Func<ApiServices> services, NodeAgent agent, CaptureStream captures,
+    public static void Map(IEndpointRouteBuilder app, Func<ApiServices> services, NodeContext local, CaptureStream captures,
         PathAnswers paths, HostExamination host, ProbeAgents probes)
     {
         ApiRoute[] routes =
         [
             new("GET", Clock, Access.Read, "Get the time of this node's clock",
                 call => call.AnswerAsync(new PeerClock { UnixNs = WallClock.Nanoseconds }, Default.PeerClock), null, Default.PeerClock),
-            new("GET", Capture, Access.Manage, "Capture packets on this node as pcapng", call => captures.AnswerAsync(call, agent),
+            new("GET", Capture, Access.Manage, "Capture packets on this node as pcapng", call => captures.AnswerAsync(call, local),
                 ContentType: CaptureStream.ContentType, Query: CaptureStream.Parameters),
             new("POST", Path, Access.Read, "Start a path probe: exchange test datagrams with another node through an overlay network",
                 async call =>
             {
                 var request = await call.BodyAsync(Default.PathProbeRequest, strict: false);
-                await call.AnswerAsync(paths.Begin(agent.Follower.Current, agent.Membership.NodeId, call.Caller.NodeId!, request),
+                await call.AnswerAsync(paths.Begin(local.Follower.Current, local.Membership.NodeId, call.Caller.NodeId!, request),
                     Default.PathProbeStarted);
             }, Default.PathProbeRequest, Default.PathProbeStarted, Quiet: true),
             new("GET", Path + "/{id}", Access.Read, "Get the result of a path probe", async call =>
@@ -39,7 +39,7 @@ internal static class RemoteDiagnosisRoutes
                 Quiet: true),
             new("POST", TestPackets, Access.Read, "Start to watch a probe packet for another node", async call =>
             {
-                var (request, snapshot) = (await call.BodyAsync(ProbeJson.Default.ProbeRequest, strict: false), agent.Follower.Current);
+                var (request, snapshot) = (await call.BodyAsync(ProbeJson.Default.ProbeRequest, strict: false), local.Follower.Current);
                 ProbeRequestRules.Check(request, Resolve.Node(snapshot, call.Caller.NodeId!), snapshot.Services.Values,
                     snapshot.Vips.Values);
                 await call.AnswerAsync(await probes.StartAsync(request, call.Aborted), ProbeJson.Default.ProbeStarted);

@@ -1,11 +1,10 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Consul;
 
 /// <summary>Passes results between the checks of registered containers and their backends' TTL checks.</summary>
-internal sealed class BackendHealthRelay(NodeAgent agent, RegistrationStore store, TimeProvider time)
+internal sealed class BackendHealthRelay(IConsulNode agent, RegistrationStore store, TimeProvider time)
 {
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(5);
 
@@ -17,7 +16,7 @@ internal sealed class BackendHealthRelay(NodeAgent agent, RegistrationStore stor
     {
         lock (_lock)
         {
-            foreach (var (backend, failing) in BackendPlan.Results(agent.Follower.Current, store.All.Values))
+            foreach (var (backend, failing) in BackendPlan.Results(agent.Cluster.Current, store.All.Values))
             {
                 var outcome = failing is null ? CheckOutcome.Pass : CheckOutcome.BadAnswer;
                 if (agent.Health.Standing(backend.Id) is not { } last || last.Outcome != outcome
@@ -40,7 +39,7 @@ internal sealed class BackendHealthRelay(NodeAgent agent, RegistrationStore stor
         foreach (var (id, owner) in store.All)
         {
             if (owner.Checks.Where(check => check.State.Type == CheckDefinition.Ttl).ToList() is [var only]
-                && RegisteredContainers.BackendOf(agent.Follower.Current, owner.Service)?.Id == backendId)
+                && RegisteredContainers.BackendOf(agent.Cluster.Current, owner.Service)?.Id == backendId)
                 store.Report(id, only.State.Id, status, word.Note ?? "");
         }
     }

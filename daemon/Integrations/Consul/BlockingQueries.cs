@@ -44,7 +44,7 @@ internal sealed class BlockingQueries(TimeProvider time)
             call.Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         while (true)
         {
-            Task[] changes = route.IsConstant ? [] : [agent.Follower.Changed, agent.PeerProber.Changed];
+            Task[] changes = route.IsConstant ? [] : [agent.Cluster.Changed, agent.PeerRoutes.Changed];
             var next = new ConsulView(call, route.IsLocal);
             if (next.Index != view.Index && route.Render(next) is var changed && !changed.Body.AsSpan().SequenceEqual(result.Body))
                 return (next, changed);

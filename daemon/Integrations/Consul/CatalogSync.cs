@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
@@ -9,7 +8,7 @@ using OverlayNet.Kernel.Loops;
 namespace OverlayNet.Daemon.Consul;
 
 /// <summary>Makes the registry agree with this node's registrations, also after an outage of the managers or a restore.</summary>
-internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, TimeProvider time)
+internal sealed class CatalogSync(IConsulNode agent, RegistrationStore store, TimeProvider time)
 {
     private const int MaxBatchBytes = 256 << 10;
 
@@ -30,7 +29,7 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
 
     public Loop Loop => new("consul catalog", RunRoundAsync) { WakeOn = () => [store.Changed, _wanted.Next] };
 
-    private string NodeId => agent.Membership.NodeId;
+    private string NodeId => agent.Cluster.NodeId;
 
     /// <summary>A manager that cannot store registrations; null: all can.</summary>
     public static Node? OlderManager(Snapshot snapshot) =>
@@ -42,7 +41,7 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
         var round = _next;
         round.Span ??= Activity.Current;
         _wanted.Set();
-        if (!_isOffline && agent.Follower is { IsFollowing: true, Stale: false })
+        if (!_isOffline && agent.Cluster is { IsFollowing: true, Stale: false })
             await round.Done.Task.WaitAsync(FlushTimeout, time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -50,17 +49,17 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
     {
         var round = Interlocked.Exchange(ref _next, new Round());
         Activity.Current = round.Span is { IsStopped: false } span ? span : null;
-        if (agent.Follower is { Synced: true, IsFollowing: true })
+        if (agent.Cluster is { Synced: true, IsFollowing: true })
             await SyncAsync(stop);
         round.Done.SetResult();
-        return store.All.IsEmpty && !_isOffline && agent.Follower.IsFollowing ? IdlePeriod : BusyPeriod;
+        return store.All.IsEmpty && !_isOffline && agent.Cluster.IsFollowing ? IdlePeriod : BusyPeriod;
     }
 
     private async Task SyncAsync(CancellationToken stop)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
         timeout.CancelAfter(PassTimeout);
-        var (all, snapshot, refusals) = (store.All, agent.Follower.Committed, new List<string>());
+        var (all, snapshot, refusals) = (store.All, agent.Cluster.Committed, new List<string>());
         var canPublish = OlderManager(snapshot) is null;
         try
         {
@@ -93,7 +92,7 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
     {
         try
         {
-            await agent.Follower.WaitForAsync(await agent.Registry.ChangeRegistrationsAsync(NodeId, changes, cancel), cancel);
+            await agent.Cluster.WaitForAsync(await agent.Registry.ChangeRegistrationsAsync(NodeId, changes, cancel), cancel);
         }
         catch (RegistryException e) when (e.Status < StatusCodes.Status500InternalServerError)
         {
@@ -104,7 +103,7 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
     private async Task UpdateBackendsAsync(IEnumerable<LocalRegistration> all, List<string> refusals, CancellationToken cancel)
     {
         var (settled, revision) = (new HashSet<string>(), 0L);
-        while (agent.Follower.Committed is var snapshot
+        while (agent.Cluster.Committed is var snapshot
             && BackendPlan.Of(snapshot, NodeId, all).Where(one => !settled.Contains(one.EndpointId)).ToList() is [_, ..] updates)
         {
             foreach (var (id, update) in updates)
@@ -112,18 +111,18 @@ internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, Time
                 try
                 {
                     (_, revision) = await agent.Registry.UpdateEndpointAsync(id, update, cancel);
-                    await agent.Follower.WaitForAsync(revision, cancel);
+                    await agent.Cluster.WaitForAsync(revision, cancel);
                 }
                 catch (RegistryException e) when (e.Status < StatusCodes.Status500InternalServerError)
                 {
                     refusals.Add($"container {snapshot.Endpoints[id].Name}: {e.Message}");
                 }
-                if (ReferenceEquals(snapshot.Endpoints[id], agent.Follower.Committed.Endpoints.GetValueOrDefault(id)))
+                if (ReferenceEquals(snapshot.Endpoints[id], agent.Cluster.Committed.Endpoints.GetValueOrDefault(id)))
                     settled.Add(id);
             }
         }
         if (revision > 0)
-            await agent.Reconciler.ApplyThroughAsync(revision).WaitAsync(cancel);
+            await agent.ApplyThroughAsync(revision).WaitAsync(cancel);
     }
 
     private bool IsOutdated(LocalRegistration local, Snapshot snapshot)

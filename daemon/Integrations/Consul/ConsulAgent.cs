@@ -1,5 +1,4 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using static OverlayNet.Daemon.Consul.ConsulBody;
 
@@ -8,23 +7,23 @@ namespace OverlayNet.Daemon.Consul;
 /// <summary>Carries out one write request to the agent. It takes effect on this node at once, with or without a manager.</summary>
 internal sealed class ConsulAgent(ConsulCall call)
 {
-    private NodeAgent Agent => call.Runtime.Agent;
+    private IConsulNode Agent => call.Runtime.Agent;
 
-    private Snapshot Current => Agent.Follower.Current;
+    private Snapshot Current => Agent.Cluster.Current;
 
     private CancellationToken Cancel => call.Context.RequestAborted;
 
     private UnregisteredBackends Backends => new(Agent, Cancel);
 
     /// <summary>For lookups and trials: nothing is stored.</summary>
-    private RegistrationEdit Local => new(call.Runtime.Store.All, Agent.Membership.NodeId, call.IsTrusted);
+    private RegistrationEdit Local => new(call.Runtime.Store.All, Agent.Cluster.NodeId, call.IsTrusted);
 
-    private CheckRequest Checks => new(Current, call.Runtime.AllowsScripts, call.IsTrusted, Agent.Time);
+    private CheckRequest Checks => new(Current, call.Runtime.AllowsScripts, call.IsTrusted, call.Runtime.Time);
 
     public async Task RegisterAsync()
     {
         var body = await BodyAsync(call.Context);
-        var service = ServiceRequest.Read(body, Current, Agent.Membership.NodeId, call.Caller);
+        var service = ServiceRequest.Read(body, Current, Agent.Cluster.NodeId, call.Caller);
         var checks = ServiceRequest.Checks(body, service).Select(one => Checks.Read(one.Body, service, one.Id, one.Name)).ToList();
         var replace = call.Flag("replace-existing-checks");
         Local.Register(service, checks, replace);
@@ -118,7 +117,7 @@ internal sealed class ConsulAgent(ConsulCall call)
     {
         call.Runtime.Store.Change(all =>
         {
-            var edit = new RegistrationEdit(all, Agent.Membership.NodeId, call.IsTrusted);
+            var edit = new RegistrationEdit(all, Agent.Cluster.NodeId, call.IsTrusted);
             change(edit);
             return edit.All;
         });
@@ -135,7 +134,7 @@ internal sealed class ConsulAgent(ConsulCall call)
     /// <summary>Only a manager may create a service. Without one, the container is in the catalog but behind no VIP.</summary>
     private async Task CreateServiceAsync(Registration instance, Endpoint container, List<LocalCheck> checks)
     {
-        if (Current.Nodes.GetValueOrDefault(instance.NodeId)?.Role != NodeRole.Manager || Agent.Follower.Stale
+        if (Current.Nodes.GetValueOrDefault(instance.NodeId)?.Role != NodeRole.Manager || Agent.Cluster.Stale
             || RegisteredContainers.Namesake(Current, instance, container) is not null)
             return;
         try
@@ -148,7 +147,7 @@ internal sealed class ConsulAgent(ConsulCall call)
                 Health = checks is [var only] ? only.Definition!.BackendCheck : null,
                 Labels = new() { [ConsulLabels.Created] = ConsulLabels.RolesOf(instance.Tags) },
             }, Cancel);
-            await Agent.Follower.WaitForAsync(revision, Cancel);
+            await Agent.Cluster.WaitForAsync(revision, Cancel);
         }
         catch (RegistryException e) when (e.Error.Field == "name" || e.Status >= StatusCodes.Status500InternalServerError)
         {

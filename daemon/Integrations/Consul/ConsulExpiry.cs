@@ -1,13 +1,12 @@
 using System.Globalization;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Consul;
 
 /// <summary>Deregisters instances whose container is gone, or whose DeregisterCriticalServiceAfter has passed.</summary>
-internal sealed class ConsulExpiry(NodeAgent agent, RegistrationStore store, TimeProvider time)
+internal sealed class ConsulExpiry(IConsulNode agent, RegistrationStore store, TimeProvider time)
 {
     public const string Name = "consul deregistrations";
 
@@ -20,14 +19,14 @@ internal sealed class ConsulExpiry(NodeAgent agent, RegistrationStore store, Tim
 
     private async Task ExpireAsync(CancellationToken stop)
     {
-        if (!agent.Follower.Synced)
+        if (!agent.Cluster.Synced)
             return;
-        var (snapshot, before) = (agent.Follower.Current, _detached);
+        var (snapshot, before) = (agent.Cluster.Current, _detached);
         _detached = [.. store.All.Values.Select(one => one.Service).Where(one => RegisteredContainers.IsDetached(snapshot, one))];
         before.IntersectWith(_detached);
         store.Change(all =>
             all.RemoveRange(all.Where(one => before.Contains(one.Value.Service) || IsDue(one.Value, time)).Select(one => one.Key)));
-        foreach (var backend in Due(snapshot, agent.Membership.NodeId, time.GetUtcNow()))
+        foreach (var backend in Due(snapshot, agent.Cluster.NodeId, time.GetUtcNow()))
             await Supervisor.GuardAsync(Name, backend.Name, () => new UnregisteredBackends(agent, stop).DeregisterAsync(backend), stop);
     }
 

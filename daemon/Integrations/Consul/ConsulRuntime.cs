@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Dns;
 using OverlayNet.Kernel.Loops;
@@ -8,9 +7,10 @@ using OverlayNet.Kernel.Loops;
 namespace OverlayNet.Daemon.Consul;
 
 /// <summary>What a member runs in place of a Consul agent: its registrations, their checks, and the optional DNS listener.</summary>
-internal sealed class ConsulRuntime(NodeAgent agent, DaemonOptions options, TimeProvider time)
+internal sealed class ConsulRuntime(IConsulNode agent, DaemonOptions options, TimeProvider time)
 {
-    public NodeAgent Agent => agent;
+    public IConsulNode Agent => agent;
+    public TimeProvider Time => time;
 
     public bool AllowsScripts => options.ConsulScriptChecks;
 
@@ -25,7 +25,7 @@ internal sealed class ConsulRuntime(NodeAgent agent, DaemonOptions options, Time
     public PartStatus? Status => Problem is var problem && problem is null && Store.All.IsEmpty ? null : new PartStatus
     {
         Name = "consul",
-        Revision = agent.Follower.Committed.Revision,
+        Revision = agent.Cluster.Committed.Revision,
         Ok = problem is null,
         LastError = problem,
         Detail = $"{Store.All.Keys.Count(id => id != Registration.NodeChecks)} registered instances, " +
@@ -39,17 +39,17 @@ internal sealed class ConsulRuntime(NodeAgent agent, DaemonOptions options, Time
     public void Start(LoopGroup loops)
     {
         // Without the API nobody could deregister a host service. A container's registration ends with the container.
-        Store.Load(one => one.Service.NodeId == agent.Membership.NodeId
+        Store.Load(one => one.Service.NodeId == agent.Cluster.NodeId
             && (options.ConsulListen is not null || one.Service.EndpointId is not null));
         ListenForDns();
         var relay = new BackendHealthRelay(agent, Store, time);
-        agent.Reconciler.Applied += _ => relay.ToBackends();
+        agent.OnApplied(relay.ToBackends);
         agent.Health.Reported += relay.FromBackend;
         // Also without the API: it removes what a restore brings back.
         loops.Start(Sync.Loop);
         if (options.ConsulListen is not null || !Store.All.IsEmpty)
-            loops.Start(new CheckRunner(Store, () => agent.Follower.Current, AllowsScripts, time).Watch(loops.Stopping), relay.Loop,
-                new HostNameResolver(Store, () => agent.Membership.Address, time).Loop, new ConsulExpiry(agent, Store, time).Loop);
+            loops.Start(new CheckRunner(Store, () => agent.Cluster.Current, AllowsScripts, time).Watch(loops.Stopping), relay.Loop,
+                new HostNameResolver(Store, () => agent.Address, time).Loop, new ConsulExpiry(agent, Store, time).Loop);
     }
 
     private void ListenForDns()
@@ -64,7 +64,7 @@ internal sealed class ConsulRuntime(NodeAgent agent, DaemonOptions options, Time
         try
         {
             var (udp, tcp) = DnsSockets.Open(address);
-            agent.Dns.AddListener("consul", DnsServer.DynamicZoneOnly, udp, tcp, leaveOpen: false);
+            agent.ServeDns(udp, tcp);
         }
         catch (SocketException e)
         {

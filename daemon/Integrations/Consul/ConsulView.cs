@@ -13,16 +13,15 @@ internal sealed class ConsulView
     public ConsulView(ConsulCall call, bool isLocal)
     {
         var (agent, dc) = (call.Runtime.Agent, call.Query("dc"));
-        // Counted before the routes are read, so that the index is never newer than the answer.
-        (Call, Snapshot, var routeChanges) = (call, agent.Journal.Listed, agent.PeerProber.Changes);
+        (Call, Snapshot, var routes) = (call, agent.Listed, agent.PeerRoutes);
         if (dc is not null && !ConsulCatalog.HasDatacenter(Snapshot, dc))
             throw new ConsulException(StatusCodes.Status500InternalServerError, "No path to datacenter");
-        Index = Math.Max(1, Snapshot.Revision) + routeChanges;
-        Age = agent.Follower.SinceContact ?? TimeSpan.FromDays(1);
-        HasLeader = Age < MaxSilence && !agent.Follower.Stale;
+        Index = Math.Max(1, Snapshot.Revision) + routes.Changes;
+        Age = agent.Cluster.SinceContact ?? TimeSpan.FromDays(1);
+        HasLeader = Age < MaxSilence && !agent.Cluster.Stale;
         if (isLocal)
-            Snapshot = Snapshot.WithRegistrations(agent.Membership.NodeId, call.Runtime.Store.All.Values.Select(one => one.ToContract()));
-        Catalog = new ConsulCatalog(Snapshot, dc, call.Query("ns") is var ns && ns is "default" or "*" ? null : ns, agent.PeerProber.Routes)
+            Snapshot = Snapshot.WithRegistrations(agent.Cluster.NodeId, call.Runtime.Store.All.Values.Select(one => one.ToContract()));
+        Catalog = new ConsulCatalog(Snapshot, dc, call.Query("ns") is var ns && ns is "default" or "*" ? null : ns, routes.Current)
         {
             NodeMeta = call.All("node-meta"),
         };
@@ -42,7 +41,7 @@ internal sealed class ConsulView
 
     public bool HasLeader { get; }
 
-    public Node Self => Snapshot.Nodes.GetValueOrDefault(Call.Runtime.Agent.Membership.NodeId) ?? throw ConsulException.NoLeader();
+    public Node Self => Snapshot.Nodes.GetValueOrDefault(Call.Runtime.Agent.Cluster.NodeId) ?? throw ConsulException.NoLeader();
 
     public List<string> Peers =>
         [.. Snapshot.Managers.Select(node => new IPEndPoint(node.Address, node.ApiPort).ToString()).Order(StringComparer.Ordinal)];

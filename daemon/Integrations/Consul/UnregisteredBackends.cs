@@ -1,5 +1,4 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 
 namespace OverlayNet.Daemon.Consul;
 
@@ -7,11 +6,11 @@ namespace OverlayNet.Daemon.Consul;
 /// The agent's routes for containers that are backends without a <see cref="Registration"/>: those that joined their service by other
 /// means, and those that an earlier release registered, with labels and one check.
 /// </summary>
-internal sealed class UnregisteredBackends(NodeAgent agent, CancellationToken cancel)
+internal sealed class UnregisteredBackends(IConsulNode agent, CancellationToken cancel)
 {
     private static readonly TimeSpan ApplyTimeout = TimeSpan.FromSeconds(15);
 
-    private IEnumerable<Backend> All => agent.Follower.Current.BackendsOn(agent.Membership.NodeId).Where(one => one.ServiceId is not null);
+    private IEnumerable<Backend> All => agent.Cluster.Current.BackendsOn(agent.Cluster.NodeId).Where(one => one.ServiceId is not null);
 
     public Backend? Find(string id) => All.FirstOrDefault(backend => ConsulEntries.IdOf(backend) == id);
 
@@ -26,7 +25,7 @@ internal sealed class UnregisteredBackends(NodeAgent agent, CancellationToken ca
     /// <summary>The registration that describes a backend as it is.</summary>
     public Registration ToRegistration(Backend backend)
     {
-        var (service, id) = (agent.Follower.Current.Services[backend.ServiceId!], ConsulEntries.IdOf(backend));
+        var (service, id) = (agent.Cluster.Current.Services[backend.ServiceId!], ConsulEntries.IdOf(backend));
         return new Registration
         {
             Id = Registration.IdOf(backend.Endpoint.NodeId, id),
@@ -49,7 +48,7 @@ internal sealed class UnregisteredBackends(NodeAgent agent, CancellationToken ca
         : UpdateAsync(backend, BackendUpdates.Change(backend.Endpoint, new FurtherServiceRequest
         {
             Service = backend.ServiceId!,
-            State = enable ? EndpointState.Maintenance : BackendUpdates.AfterMaintenance(agent.Follower.Current, backend),
+            State = enable ? EndpointState.Maintenance : BackendUpdates.AfterMaintenance(agent.Cluster.Current, backend),
         }));
 
     /// <summary>The service's check, if it has one, applies from then on.</summary>
@@ -64,7 +63,7 @@ internal sealed class UnregisteredBackends(NodeAgent agent, CancellationToken ca
     public async Task ReportAsync(Backend backend, string status, string? output)
     {
         // A backend's check starts once the node has applied the cluster state, which a heartbeat after a restart can precede.
-        await agent.Reconciler.ApplyThroughAsync(agent.Follower.Committed.Revision).WaitAsync(ApplyTimeout, cancel);
+        await agent.ApplyThroughAsync(agent.Cluster.Committed.Revision).WaitAsync(ApplyTimeout, cancel);
         agent.Health.Say(backend.Id, new CheckWord
         {
             Status = status switch { RegisteredCheck.Passing => "pass", RegisteredCheck.Warning => "warn", _ => "fail" },
@@ -75,7 +74,7 @@ internal sealed class UnregisteredBackends(NodeAgent agent, CancellationToken ca
     private async Task UpdateAsync(Backend backend, EndpointUpdateRequest request)
     {
         var (_, revision) = await agent.Registry.UpdateEndpointAsync(backend.Endpoint.Id, request, cancel);
-        await agent.Follower.WaitForAsync(revision, cancel).WaitAsync(ApplyTimeout, cancel);
-        await agent.Reconciler.ApplyThroughAsync(revision).WaitAsync(ApplyTimeout, cancel);
+        await agent.Cluster.WaitForAsync(revision, cancel).WaitAsync(ApplyTimeout, cancel);
+        await agent.ApplyThroughAsync(revision).WaitAsync(ApplyTimeout, cancel);
     }
 }

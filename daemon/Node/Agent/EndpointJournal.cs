@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Threading.Channels;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel.Loops;
@@ -16,7 +15,9 @@ internal sealed class EndpointJournal(JournalFiles files, SnapshotFollower follo
 {
     private readonly Channel<PendingChange> _added = Channel.CreateUnbounded<PendingChange>(new() { SingleReader = true });
     private volatile ImmutableDictionary<string, PendingChange> _entries = ImmutableDictionary<string, PendingChange>.Empty;
-    private ImmutableDictionary<string, EndpointEdit> _edits = ImmutableDictionary<string, EndpointEdit>.Empty;
+
+    // The entries as values: a published version must not change with them.
+    private ImmutableDictionary<string, (EndpointEdit Edit, IReadOnlyList<Endpoint> Predecessors)> _edits = [];
 
     // Endpoints that a manager reported as already removed, while this node's snapshot still has them.
     private ImmutableList<Endpoint> _outdated = [];
@@ -34,9 +35,6 @@ internal sealed class EndpointJournal(JournalFiles files, SnapshotFollower follo
 
     public IReadOnlyList<Endpoint> Created =>
         [.. _entries.Values.Select(entry => entry.Edit).Where(edit => edit.IsCreation).Select(edit => edit.Endpoint!)];
-
-    public ReusedAddresses Reused => ReusedAddresses.Of(_entries.Values.Select(entry => (entry.Edit, entry.Predecessors))
-        .Where(entry => entry.Edit.IsCreation).Select(entry => (entry.Edit.Endpoint!, entry.Predecessors)));
 
     /// <summary>
     /// The registry as a node shows it to its users. An endpoint whose namespace has merely vanished stays listed until a manager has
@@ -155,7 +153,7 @@ internal sealed class EndpointJournal(JournalFiles files, SnapshotFollower follo
             (entry.Name, entry.Netns) = (endpoint.Name, endpoint.Netns);
         entry.Predecessors = edit.IsCreation ? [.. entry.Predecessors.UnionBy(Predecessors(edit.Endpoint!), old => old.Id)] : [];
         (entry.Edit, entry.IsSaved) = (edit, entry.IsSaved || save);
-        (_entries, _edits) = (_entries.SetItem(id, entry), _edits.SetItem(id, edit));
+        (_entries, _edits) = (_entries.SetItem(id, entry), _edits.SetItem(id, (edit, entry.Predecessors)));
         Publish();
         if (known is null)
             _added.Writer.TryWrite(entry);
@@ -181,12 +179,16 @@ internal sealed class EndpointJournal(JournalFiles files, SnapshotFollower follo
     {
         var (edits, outdated) = (_edits, _outdated = _outdated.FindAll(IsInSnapshot));
         follower.SetLocal(() => new LocalChanges(
-            [.. edits.Values.Where(edit => edit.IsCreation).Select(edit => edit.Endpoint!)],
-            [.. edits.Values.Where(edit => edit.Update is not null).Select(edit => edit.Endpoint!)],
+            [.. edits.Values.Where(one => one.Edit.IsCreation).Select(one => one.Edit.Endpoint!)],
+            [.. edits.Values.Where(one => one.Edit.Update is not null).Select(one => one.Edit.Endpoint!)],
             [
-                .. edits.Where(edit => edit.Value.IsRemoval).Select(edit => edit.Key),
+                .. edits.Where(one => one.Value.Edit.IsRemoval).Select(one => one.Key),
                 .. outdated.Where(endpoint => IsInSnapshot(endpoint) && !edits.ContainsKey(endpoint.Id)).Select(endpoint => endpoint.Id),
-            ]));
+            ])
+        {
+            Predecessors = edits.SelectMany(one => one.Value.Predecessors, (one, old) => (one.Key, old))
+                .ToLookup(pair => pair.Key, pair => pair.old),
+        });
     }
 
     /// <summary>A runtime's next endpoint for the container may have the same id.</summary>

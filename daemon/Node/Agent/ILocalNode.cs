@@ -15,5 +15,5 @@ internal interface ILocalNode
     HttpClient NodeHttp { get; }
 
     /// <exception cref="RegistryException">409: this node is not a member.</exception>
-    NodeAgent RequireAgent();
+    NodeContext RequireMember();
 }

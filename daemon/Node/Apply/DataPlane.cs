@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
@@ -21,8 +20,6 @@ internal sealed partial class DataPlane(
     IOverlay overlay,
     BalancerSet balancers,
     IDnsPart dns,
-    DnsPlanner dnsPlanner,
-    Func<NodeFacts> facts,
     Action<OverlayConfig> watch,
     EventLogger events,
     AppliedTraces traces,
@@ -31,7 +28,7 @@ internal sealed partial class DataPlane(
 {
     private readonly PartRecord _overlayPart = new("overlay"), _vipPart = new("vip"), _dnsPart = new("dns");
     private Applied? _applied;
-    private IPv4View? _ipv4View;
+    private readonly DnsPlanner _dnsPlanner = new();
     private readonly ResyncRounds _rounds = new(time);
 
     // What failed or was damaged is not as remembered, and the next application compares it: everything, or these networks.
@@ -71,21 +68,19 @@ internal sealed partial class DataPlane(
     /// Answers again where the daemon before this one did: by the snapshot and on the sockets that it left. What its names point
     /// at is still in the kernel, and a resync may take longer than a client waits for its answer.
     /// </summary>
-    public void Resume(Snapshot snapshot)
+    public void Resume(PlanInput input)
     {
-        snapshot = Usable(snapshot);
-        var config = dnsPlanner.Plan(snapshot, synced: true, time.GetUtcNow(), uncommitted: facts().Uncommitted,
-            routes: facts().PeerRoutes);
-        dns.Resume(config, AnsweredNetworks(snapshot, config, null, _ => true), dnsPlanner.PlanRedirects(snapshot));
+        var config = _dnsPlanner.Plan(input);
+        dns.Resume(config, AnsweredNetworks(input, config, null, _ => true), DnsPlanner.PlanRedirects(input));
     }
 
-    public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Resync resync)
+    public ApplyOutcome Apply(PlanInput input, Resync resync)
     {
-        var spans = traces.BeginApply(snapshot.Revision, facts().NodeId);
+        var spans = traces.BeginApply(input.Snapshot.Revision, input.Node.NodeId);
         try
         {
             // One thread for all parts, which would each start several of their own to enter namespaces.
-            return NetworkNamespace.RunOnThread(() => ApplyAll(Usable(snapshot), suppressed, resync));
+            return NetworkNamespace.RunOnThread(() => ApplyAll(input, resync));
         }
         finally
         {
@@ -94,19 +89,17 @@ internal sealed partial class DataPlane(
         }
     }
 
-    private ApplyOutcome ApplyAll(Snapshot snapshot, IReadOnlySet<string> suppressed, Resync resync)
+    private ApplyOutcome ApplyAll(PlanInput input, Resync resync)
     {
         var (started, used) = (time.GetTimestamp(), Environment.CpuUsage.TotalTime);
-        var node = FactsOf(snapshot);
-        var basis = new PlanBasis(snapshot, suppressed);
+        var snapshot = input.Snapshot;
         var whole = resync.Whole || _applied is null || _troubled;
         var errors = new Dictionary<string, string>();
         // A difference although nothing else is desired than before was made by somebody else.
-        var repairing = _applied is { } last && last.Node == node && last.Basis.IsSame(snapshot, suppressed);
-        var known = !whole && _applied!.Node == node ? _applied : null;
-        var overlayNext = OverlayPlanner.Plan(snapshot, node, suppressed, known is null ? null : (known.Basis, known.Overlay));
-        var vipNext = VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), known is null ? null : (known.Basis, known.Vip),
-            node.PeerRoutes, node.Uncommitted);
+        var repairing = _applied is { } last && input.HasSameFacts(last.Input) && input.HasSameObjects(last.Input);
+        var known = !whole && input.HasSameFacts(_applied!.Input) ? _applied : null;
+        var overlayNext = OverlayPlanner.Plan(input, known is null ? null : (known.Input, known.Overlay));
+        var vipNext = VipPlanner.Plan(input, known is null ? null : (known.Input, known.Vip));
         var turn = resync.Periodic && !whole ? _rounds.Next(overlayNext.Networks.Select(n => n.Name), snapshot.Revision) : null;
         var scope = resync.Notified with
         {
@@ -115,7 +108,7 @@ internal sealed partial class DataPlane(
         };
         // Until it is through: a fault on the way leaves what nobody remembers.
         _troubled = true;
-        var pass = new Pass(snapshot, suppressed, node, whole, scope, repairing, errors);
+        var pass = new Pass(input, whole, scope, repairing, errors);
         if (_applied is { } before && !OverlayPlanner.Adds(before.Overlay, overlayNext) && !VipPlanner.Adds(before.Vip, vipNext))
         {
             // Things only go, or nothing changes: names first, paths last.
@@ -135,7 +128,7 @@ internal sealed partial class DataPlane(
             ApplyVip(rest, vipBoth, vipNext);
             ApplyOverlay(rest, overlayBoth, overlayNext);
         }
-        _applied = new Applied(basis, node, overlayNext, vipNext);
+        _applied = new Applied(input, overlayNext, vipNext);
         Draining = CountDraining(vipNext);
         _troubledNetworks = [.. overlayNext.Networks.Select(network => network.Name).Where(pass.Troubled.Contains)];
         _troubled = false;
@@ -158,41 +151,26 @@ internal sealed partial class DataPlane(
         };
     }
 
-    private Snapshot Usable(Snapshot snapshot) =>
-        facts() is { KernelHasIPv6: false } node ? (_ipv4View ??= new IPv4View(node.NodeId)).Of(snapshot) : snapshot;
-
-    /// <summary>The tunnels of other nodes lead to the address that the registry has, which may change while the daemon runs.</summary>
-    private NodeFacts FactsOf(Snapshot snapshot)
-    {
-        var node = facts();
-        return snapshot.Nodes.TryGetValue(node.NodeId, out var self) ? node with { UnderlayAddress = self.Address } : node;
-    }
-
     /// <summary>Live flows from this node to endpoints of weight 0, by endpoint, and the revision by which they were counted.</summary>
     public (long Revision, IReadOnlyDictionary<string, long> Flows) Draining { get; private set; } = (-1, new Dictionary<string, long>());
 
     /// <summary>Takes everything of this node out of the kernel, names first.</summary>
-    public void Clear(Snapshot snapshot)
+    public void Clear(PlanInput input)
     {
         dns.Clear();
         balancers.Apply(VipConfig.Empty);
-        var nothing = OverlayPlanner.Plan(Snapshot.Empty, facts(), new HashSet<string>());
-        overlay.Apply(nothing with { ClusterId = snapshot.ClusterId, Cluster = null });
+        var nothing = OverlayPlanner.Plan(input with { Snapshot = Snapshot.Empty });
+        overlay.Apply(nothing with { ClusterId = input.Snapshot.ClusterId, Cluster = null });
     }
 
     /// <summary>Every difference between what is desired and what is, changing nothing.</summary>
-    /// <param name="suppressed">As in <see cref="Apply"/>.</param>
-    public IReadOnlyList<(string Part, string Object, string Difference)> Observe(Snapshot snapshot, IReadOnlySet<string> suppressed)
+    public IReadOnlyList<(string Part, string Object, string Difference)> Observe(PlanInput input)
     {
-        snapshot = Usable(snapshot);
-        var node = FactsOf(snapshot);
         var differences = new List<(string, string, string)>();
         // What is due by time, such as the next step of a slow start, is desired only from the next application on.
-        var (wantedOverlay, wantedVip) =
-            _applied is { } last && last.Basis.IsSame(snapshot, suppressed)
-                ? (last.Overlay, last.Vip)
-                : (OverlayPlanner.Plan(snapshot, node, suppressed),
-                    VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), null, node.PeerRoutes, node.Uncommitted));
+        var (wantedOverlay, wantedVip) = _applied is { } last && input.HasSameObjects(last.Input)
+            ? (last.Overlay, last.Vip)
+            : (OverlayPlanner.Plan(input), VipPlanner.Plan(input));
         var plan = overlay.Plan(wantedOverlay);
         differences.AddRange(plan.Changes.Select(change => ("overlay", change.Network, change.What)));
         differences.AddRange(plan.Errors.Select(error => ("overlay", error.Network, $"{error.What}: {error.Message}")));
@@ -300,10 +278,9 @@ internal sealed partial class DataPlane(
     private void ApplyDns(Pass pass, OverlayConfig overlayConfig)
     {
         using var span = Traces.Child("apply dns");
-        var config = dnsPlanner.Plan(pass.Snapshot, synced: true, time.GetUtcNow(), pass.Suppressed, pass.Node.Uncommitted,
-            pass.Node.PeerRoutes);
-        var networks = AnsweredNetworks(pass.Snapshot, config, overlayConfig, name => pass.Whole || pass.Scope.Networks.Contains(name));
-        if (dns.Apply(config, networks, dnsPlanner.PlanRedirects(pass.Snapshot, pass.Suppressed), pass.Compares) is not { } failures)
+        var config = _dnsPlanner.Plan(pass.Input);
+        var networks = AnsweredNetworks(pass.Input, config, overlayConfig, name => pass.Whole || pass.Scope.Networks.Contains(name));
+        if (dns.Apply(config, networks, DnsPlanner.PlanRedirects(pass.Input), pass.Compares) is not { } failures)
         {
             _dnsPart.Reached(pass.Snapshot.Revision);
             return;
@@ -325,10 +302,10 @@ internal sealed partial class DataPlane(
     }
 
     /// <param name="overlayConfig">Where the containers of this node are; null: not known yet.</param>
-    private List<AnsweredNetwork> AnsweredNetworks(Snapshot snapshot, DnsConfig config, OverlayConfig? overlayConfig,
+    private static List<AnsweredNetwork> AnsweredNetworks(PlanInput input, DnsConfig config, OverlayConfig? overlayConfig,
         Func<string, bool> isCompared)
     {
-        var node = facts();
+        var (snapshot, node) = (input.Snapshot, input.Node);
         var endpoints = overlayConfig?.Networks.ToDictionary(network => network.Netns, network => network.Endpoints);
         // Where only the host is a client, its own resolver addresses answer.
         return config.Networks.Where(network => snapshot.NodeEndpoint(node.NodeId, network.Id) is not null).Select(network =>
@@ -340,12 +317,13 @@ internal sealed partial class DataPlane(
     }
 
     /// <summary>What the last application was made from and what it brought about.</summary>
-    private sealed record Applied(PlanBasis Basis, NodeFacts Node, OverlayConfig Overlay, VipConfig Vip);
+    private sealed record Applied(PlanInput Input, OverlayConfig Overlay, VipConfig Vip);
 
     /// <summary>One application under way.</summary>
-    private sealed record Pass(Snapshot Snapshot, IReadOnlySet<string> Suppressed, NodeFacts Node, bool Whole,
-        OverlayScope Scope, bool Repairing, Dictionary<string, string> Errors)
+    private sealed record Pass(PlanInput Input, bool Whole, OverlayScope Scope, bool Repairing, Dictionary<string, string> Errors)
     {
+        public Snapshot Snapshot => Input.Snapshot;
+
         /// <summary>Balancers and names have something to look at, whether or not their plans changed.</summary>
         public bool Compares => Whole || Scope.Host || !Scope.Networks.IsEmpty;
 

@@ -1,15 +1,14 @@
-using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Apply;
 
-/// <summary>Makes the kernel and the DNS server of this node reflect a snapshot. Idempotent; called from one thread.</summary>
+/// <summary>Makes the kernel and the DNS server of this node reflect its state. Idempotent; called from one thread.</summary>
 public interface IDataPlane
 {
-    /// <param name="suppressed">Ids of endpoints to plan without, although the snapshot has them.</param>
     /// <param name="resync">Where to look for what somebody else has changed. Elsewhere only what differs from the call before is
     /// brought about, which is much quicker.</param>
-    ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Resync resync);
+    ApplyOutcome Apply(PlanInput input, Resync resync);
 }
 
 /// <summary>What an application compares with the kernel.</summary>

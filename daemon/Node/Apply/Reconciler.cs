@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
@@ -11,8 +12,8 @@ namespace OverlayNet.Daemon.Apply;
 /// the kernel in turns, and soon after something of ours was changed there. Runs on a thread of its own; many
 /// reasons that come together are one application.
 /// </summary>
-public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane plane, TimeSpan resyncInterval, TimeProvider time,
-    ILogger<Reconciler> logger) : IDisposable
+public sealed partial class Reconciler(SnapshotFollower follower, PlanInputReader inputs, IDataPlane plane, TimeSpan resyncInterval,
+    TimeProvider time, ILogger<Reconciler> logger) : IDisposable
 {
     private const string Name = "reconciler";
     private const long Idle = long.MinValue;
@@ -51,6 +52,9 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
 
     /// <summary>Endpoints that the registry has and that are planned without.</summary>
     public IReadOnlySet<string> Suppressed => Volatile.Read(ref _stopped);
+
+    /// <summary>What the next application would be planned from.</summary>
+    public PlanInput ReadInput() => inputs.Read(follower.Local, Suppressed);
 
     /// <summary>Called after each application, on the reconciler's thread.</summary>
     public event Action<ApplyOutcome>? Applied;
@@ -105,7 +109,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
         var done = new TaskCompletionSource<ApplyOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_gate)
         {
-            var localVersion = follower.LocalVersion;
+            var localVersion = follower.Local.ChangesVersion;
             if (_last.Revision >= revision && _appliedLocalVersion >= localVersion)
                 return Task.FromResult(_last);
             _waiters.Add((follower.Current.Incarnation, revision, localVersion, done));
@@ -136,20 +140,19 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
             if (!first)
                 Volatile.Write(ref _busySince, time.GetTimestamp());
             first = false;
-            var localVersion = follower.LocalVersion;
-            var snapshot = follower.Current;
+            var registry = follower.Local;
             ApplyOutcome outcome;
             try
             {
-                outcome = plane.Apply(snapshot, Suppressed, resync);
+                outcome = plane.Apply(inputs.Read(registry, Suppressed), resync);
             }
             catch (Exception e)
             {
                 // A fault in a planner or writer must not end the loop that would repair it at the next snapshot.
-                Log.Failed(logger, e, snapshot.Revision);
+                Log.Failed(logger, e, registry.Committed.Revision);
                 outcome = new ApplyOutcome { Revision = Last.Revision, Errors = new Dictionary<string, string> { [""] = e.Reason() } };
             }
-            Complete(outcome, snapshot.Incarnation, localVersion);
+            Complete(outcome, registry.Committed.Incarnation, registry.ChangesVersion);
             Supervisor.Raise(Name, Applied, outcome);
         }
     }

@@ -4,6 +4,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
@@ -35,7 +36,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly RegistryLeaseStore _store;
     private readonly VipNotifier _notifier;
     private readonly VipJournal _journal;
-    private readonly Action<string, string, string, string, long> _events;
+    private readonly EventLogger _events;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly ConcurrentDictionary<string, FloatingVipInstance> _instances = new();
@@ -66,7 +67,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     /// <param name="watchdog">Device that stands behind the fences; null: none.</param>
     public FloatingVipRunner(
         string nodeId, string stateDirectory, HostSysctls sysctls, HeldAddresses held, RegistryClient client, SnapshotFollower follower,
-        Action<string, string, string, string, long> events, TimeProvider time, ILoggerFactory loggers,
+        EventLogger events, TimeProvider time, ILoggerFactory loggers,
         PromisePeers? peers = null, string? watchdog = null)
     {
         (_nodeId, _follower, _events, _time, _peers) = (nodeId, follower, events, time, peers);

@@ -13,7 +13,7 @@ namespace OverlayNet.Daemon.Health;
 /// A node's part in health: checks its own endpoints and those that managers wonder about, and reports what it finds. While no
 /// manager answers it goes on checking and keeps what it found for the first that does.
 /// </summary>
-internal sealed partial class HealthAgent : IHealthViews, IDisposable
+internal sealed partial class HealthAgent : IBackendChecks, IHealthViews, IDisposable
 {
     private const int FewTargets = 200, FewNodes = 200;
     private static readonly TimeSpan Together = TimeSpan.FromMilliseconds(5),

@@ -7,38 +7,27 @@ using OverlayNet.Dns;
 namespace OverlayNet.Daemon.Planners;
 
 /// <summary>
-/// From a snapshot to what the DNS server of one node answers. The same input gives the same output; parts that did
+/// From a node's state to what its DNS server answers. The same input gives the same output; parts that did
 /// not change since the plan before are the same objects, by which the server knows what it need not look at.
 /// </summary>
-/// <param name="namespaceOf">Maps all paths of one network namespace to the same key; null: each path is a namespace of its own.</param>
-public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnlyList<IPAddress> fixedAddresses,
-    Func<string, string>? namespaceOf = null)
+public sealed class DnsPlanner
 {
     private const int WeightUnit = 8;
     private Dictionary<string, PlannedNetwork> _networks = [];
-    private UncommittedNetworks _uncommitted = UncommittedNetworks.None;
-    private PeerRoutes? _routes;
-    private PlanBasis _basis = new(Snapshot.Empty, new HashSet<string>());
+    private PlanInput? _before;
     private (IReadOnlyDictionary<string, Node>? Source, List<DnsNode> Planned) _nodes = (null, []);
 
-    /// <summary>Replaced when the configuration is reloaded.</summary>
-    public DnsForwardConfig Forward { get; set; } = forward;
-
-    /// <param name="now">Weights of endpoints that start slowly depend on it.</param>
-    /// <param name="suppressed">This node's endpoints that are known to be gone although the registry still has them; null: none.</param>
-    public DnsConfig Plan(Snapshot snapshot, bool synced, DateTimeOffset now, IReadOnlySet<string>? suppressed = null,
-        UncommittedNetworks? uncommitted = null, PeerRoutes? routes = null)
+    public DnsConfig Plan(PlanInput input)
     {
-        uncommitted ??= UncommittedNetworks.None;
-        if (uncommitted != _uncommitted || !ReferenceEquals(routes, _routes))
-            (_uncommitted, _routes, _networks) = (uncommitted, routes, []);
-        var basis = new PlanBasis(snapshot, suppressed ?? new HashSet<string>());
-        _networks = LocalNetworks.Of(snapshot, nodeId).ToDictionary(network => network.Id, network => PlanNetwork(basis, network, now));
-        _basis = basis;
+        var (snapshot, nodeId) = (input.Snapshot, input.Node.NodeId);
+        if (input.Uncommitted != _before?.Uncommitted || !ReferenceEquals(input.Node.PeerRoutes, _before.Node.PeerRoutes))
+            _networks = [];
+        _networks = LocalNetworks.Of(snapshot, nodeId).ToDictionary(network => network.Id, network => PlanNetwork(input, network));
+        _before = input;
         var self = snapshot.Nodes.GetValueOrDefault(nodeId);
         return new DnsConfig
         {
-            Synced = synced,
+            Synced = true,
             Revision = snapshot.Revision,
             ClusterDomain = snapshot.ClusterDomain,
             DataCenter = self?.Dc ?? "dc1",
@@ -53,23 +42,23 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
                     .ThenBy(network => network.Id, StringComparer.Ordinal),
             ],
             Nodes = PlanNodes(snapshot),
-            Sources = PlanSources(snapshot),
-            FixedAddresses = fixedAddresses,
-            Forward = Forward,
+            Sources = PlanSources(input),
+            FixedAddresses = input.Node.ResolverAddresses,
+            Forward = input.Node.DnsForward,
         };
     }
 
     /// <summary>The containers of this node that may have a runtime's resolver, whose queries are to be redirected.</summary>
-    public List<RedirectedContainer> PlanRedirects(Snapshot snapshot, IReadOnlySet<string>? suppressed = null) =>
+    public static List<RedirectedContainer> PlanRedirects(PlanInput input) =>
     [
-        .. ByContainer(snapshot.ContainersOn(nodeId).Where(endpoint => suppressed?.Contains(endpoint.Id) != true
-                && RedirectedContainer.IsCandidate(endpoint)))
-            .Select(endpoints => RedirectedContainer.Of(endpoints, snapshot)).OfType<RedirectedContainer>(),
+        .. ByContainer(input, endpoint => !input.Suppressed.Contains(endpoint.Id) && RedirectedContainer.IsCandidate(endpoint))
+            .Select(endpoints => RedirectedContainer.Of(endpoints, input.Snapshot)).OfType<RedirectedContainer>(),
     ];
 
     /// <summary>One namespace may be attached by several paths, such as Docker's and /proc/PID/ns/net.</summary>
-    private IEnumerable<List<Endpoint>> ByContainer(IEnumerable<Endpoint> endpoints) => endpoints.GroupBy(endpoint => endpoint.Netns)
-        .GroupBy(path => namespaceOf?.Invoke(path.Key) ?? path.Key, (_, paths) => paths.SelectMany(path => path).ToList());
+    private static IEnumerable<List<Endpoint>> ByContainer(PlanInput input, Func<Endpoint, bool> which) =>
+        input.Snapshot.ContainersOn(input.Node.NodeId).Where(which).GroupBy(endpoint => endpoint.Netns).GroupBy(
+            path => input.NamespaceKeys.GetValueOrDefault(path.Key, path.Key), (_, paths) => paths.SelectMany(path => path).ToList());
 
     private List<DnsNode> PlanNodes(Snapshot snapshot)
     {
@@ -80,18 +69,18 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         return _nodes.Planned;
     }
 
-    private PlannedNetwork PlanNetwork(PlanBasis basis, Network network, DateTimeOffset now)
+    private PlannedNetwork PlanNetwork(PlanInput input, Network network)
     {
         var before = _networks.GetValueOrDefault(network.Id);
-        if (before is not null && basis.IsSame(_basis, network) && !basis.DependsOnTime(network))
+        if (before is not null && input.IsSame(_before!, network) && !input.DependsOnTime(network))
             return before;
-        var changed = before is null ? null : basis.ChangedEndpoints(_basis, network);
-        var planned = PlanServices(basis, network, before, changed, now);
+        var changed = before is null ? null : input.ChangedEndpoints(_before!, network);
+        var planned = PlanServices(input, network, before, changed);
         var services = planned.ConvertAll(service => service.Planned);
         var alone = changed?.Any(IsAlone) == false
             ? before!.Alone
-            : PlanEndpoints(basis.Snapshot.EndpointsOf(network).Where(one => IsAlone(one) && !basis.Suppressed.Contains(one.Id))
-                .SelectMany(basis.Snapshot.BackendsOf), null, before?.Alone, now);
+            : PlanEndpoints(input.Snapshot.EndpointsOf(network).Where(one => IsAlone(one) && !input.Suppressed.Contains(one.Id))
+                .SelectMany(input.Snapshot.BackendsOf), null, before?.Alone, input.Now);
         var endpoints = alone.ConvertAll(endpoint => endpoint.Planned);
         if (ReferenceEquals(before?.Source, network)
             && before.Planned.Services.SequenceEqual(services, ReferenceEqualityComparer.Instance)
@@ -111,24 +100,23 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     }
 
     /// <param name="changed">All that differs from the plan before; null: anything may.</param>
-    private List<PlannedService> PlanServices(PlanBasis basis, Network network, PlannedNetwork? before, IReadOnlyList<Endpoint>? changed,
-        DateTimeOffset now)
+    private List<PlannedService> PlanServices(PlanInput input, Network network, PlannedNetwork? before, IReadOnlyList<Endpoint>? changed)
     {
         if (before is not null && changed?.SelectMany(endpoint => endpoint.Served()).ToHashSet() is { } ids)
-            return before.Services.ConvertAll(old => ids.Contains(old.Source.Id) ? PlanService(basis, old.Source, old, now) : old);
+            return before.Services.ConvertAll(old => ids.Contains(old.Source.Id) ? PlanService(input, old.Source, old) : old);
         var byId = before?.Services.ToDictionary(old => old.Source.Id);
-        return [.. basis.Snapshot.OrderedServicesOf(network)
-            .Select(service => PlanService(basis, service, byId?.GetValueOrDefault(service.Id), now))];
+        return [.. input.Snapshot.OrderedServicesOf(network)
+            .Select(service => PlanService(input, service, byId?.GetValueOrDefault(service.Id)))];
     }
 
-    private PlannedService PlanService(PlanBasis basis, Service service, PlannedService? before, DateTimeOffset now)
+    private PlannedService PlanService(PlanInput input, Service service, PlannedService? before)
     {
-        if (before is not null && basis.IsSame(_basis, service))
+        if (before is not null && input.IsSame(_before!, service))
             return before;
         // Backends in peer clusters are reachable only through the service VIP.
-        var all = basis.Snapshot.BackendsOf(service, _routes, basis.Suppressed);
-        var (backends, isRemote) = (_uncommitted.Restrict(all.Own), all.ActiveRemote is not null);
-        var members = PlanEndpoints(backends.All, backends, before?.Members, now);
+        var all = input.Snapshot.BackendsOf(service, input.Node.PeerRoutes, input.Suppressed);
+        var (backends, isRemote) = (input.Uncommitted.Restrict(all.Own), all.ActiveRemote is not null);
+        var members = PlanEndpoints(backends.All, backends, before?.Members, input.Now);
         AddressFamily? family =
             (isRemote && service.EndpointMode == EndpointMode.Vip ? all : backends).ServedFamilies is [var only] ? only : null;
         if (ReferenceEquals(before?.Source, service) && before.Planned.IsRemote == isRemote && before.Planned.OnlyFamily == family
@@ -138,12 +126,12 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         {
             Name = service.Name,
             Aliases = service.Peering is { Imported: true, Remotes: [var remote] } && remote.Export.Split('/') is [var network, var name]
-                ? [.. service.Aliases, $"{name}.{network}.{remote.Peer}.{basis.Snapshot.ClusterDomain}"]
+                ? [.. service.Aliases, $"{name}.{network}.{remote.Peer}.{input.Snapshot.ClusterDomain}"]
                 : service.Aliases,
             Mode = service.EndpointMode == EndpointMode.Vip ? DnsServiceMode.Vip : DnsServiceMode.RoundRobin,
             AllAddresses = service.AllAddresses,
             Preferred = service is { PreferLocal: true, EndpointMode: EndpointMode.Dnsrr }
-                ? backends.SeenFrom(nodeId).Eligible.Select(backend => backend.Endpoint.Id).ToHashSet()
+                ? backends.SeenFrom(input.Node.NodeId).Eligible.Select(backend => backend.Endpoint.Id).ToHashSet()
                 : null,
             VipV4 = service.Vip4,
             VipV6 = service.Vip6,
@@ -208,10 +196,10 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     /// A container on several networks sees the names of all. A Docker container does not choose the network on which it asks, so its
     /// search order is Docker's: by name, and internal networks last.
     /// </summary>
-    private List<DnsSource> PlanSources(Snapshot snapshot)
+    private List<DnsSource> PlanSources(PlanInput input)
     {
-        var sources = new List<DnsSource>();
-        foreach (var container in ByContainer(_networks.Count > 1 ? snapshot.ContainersOn(nodeId) : []).Where(one => one.Count > 1))
+        var (snapshot, sources) = (input.Snapshot, new List<DnsSource>());
+        foreach (var container in _networks.Count > 1 ? ByContainer(input, _ => true).Where(one => one.Count > 1) : [])
         {
             var all = container.Select(endpoint => endpoint.NetworkId).Distinct().Select(snapshot.Networks.GetValueOrDefault)
                 .OfType<Network>().OrderBy(network => network.Internal).ThenBy(network => network.Name, StringComparer.Ordinal)

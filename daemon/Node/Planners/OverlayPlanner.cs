@@ -6,63 +6,26 @@ using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Planners;
 
-/// <summary>What the planner knows of its node beyond the registry.</summary>
-/// <param name="UnderlayMtu">In bytes.</param>
-/// <param name="VxlanPort">UDP.</param>
-/// <param name="ResolverAddresses">The fixed addresses of the node's resolver.</param>
-public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int UnderlayMtu, int VxlanPort,
-    IReadOnlyList<IPAddress> ResolverAddresses)
-{
-    /// <inheritdoc cref="Node.LocalAddress"/>
-    public IPAddress? LocalAddress { get; init; }
-
-    /// <summary>Null: the node cannot encrypt.</summary>
-    public TunnelFacts? Tunnel { get; init; }
-
-    /// <summary>The upstream servers of the host and of the daemon. The same list object for as long as they do not change.</summary>
-    public IReadOnlyList<IPAddress> NameServers { get; init; } = [];
-
-    public PeerRoutes PeerRoutes { get; init; } = PeerRoutes.Untried;
-
-    public ReusedAddresses Reused { get; init; } = ReusedAddresses.None;
-
-    public UncommittedNetworks Uncommitted { get; init; } = UncommittedNetworks.None;
-
-    /// <inheritdoc cref="OverlayConfig.RestrictsInheritedForwarding"/>
-    public bool RestrictsInheritedForwarding { get; init; }
-
-    /// <inheritdoc cref="OverlayConfig.FiltersAddresses"/>
-    public bool FiltersAddresses { get; init; } = true;
-
-    /// <inheritdoc cref="OverlayConfig.HostUsesIPv6"/>
-    public bool HostUsesIPv6 { get; init; } = true;
-
-    /// <summary>False: the planners get an <see cref="IPv4View"/>.</summary>
-    public bool KernelHasIPv6 { get; init; } = true;
-}
-
-/// <summary>From a snapshot to the networks one node is to have. Pure.</summary>
+/// <summary>From a node's state to the networks that it is to have. Pure.</summary>
 public static class OverlayPlanner
 {
-    /// <param name="suppressed">This node's endpoints that are known to be gone.</param>
-    /// <param name="last">The plan before, for the same node, and what it was made from: what stays the same is not planned again.</param>
-    public static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, IReadOnlySet<string> suppressed,
-        (PlanBasis Basis, OverlayConfig Plan)? last = null)
+    /// <param name="last">The plan before, from an input with the same facts: what stays the same is not planned again.</param>
+    public static OverlayConfig Plan(PlanInput input, (PlanInput Input, OverlayConfig Plan)? last = null)
     {
-        var basis = new PlanBasis(snapshot, suppressed);
+        var (snapshot, node) = (input.Snapshot, input.Node);
         var ingress = new Lazy<IReadOnlyDictionary<string, IngressNode>>(() => IngressNodes.Of(snapshot));
-        var containers = basis.ContainersOn(node.NodeId);
+        var containers = input.Containers();
         var vteps = new Vteps(snapshot.ClusterId, snapshot.Nodes.Values);
         var planned = last?.Plan.Networks.ToDictionary(network => network.Netns);
         // Null: more than endpoints may have changed.
-        var changes = last is null ? null : snapshot.EndpointChangesSince(last.Value.Basis.Snapshot);
+        var changes = last is null ? null : snapshot.EndpointChangesSince(last.Value.Input.Snapshot);
         var sameRemotes = changes is not null
             && changes.All(change => change.Versions.All(endpoint => endpoint.NodeId == node.NodeId) || KeepsItsPlace(change));
         var config = Plan(snapshot, node, TunnelPlanner.Unchanged(last?.Plan.Tunnel, TunnelPlanner.Plan(snapshot, node)), network =>
             planned?.GetValueOrDefault(ObjectNames.Netns(node.NodeId, network)) is var old && old is not null
-                && basis.IsSame(last!.Value.Basis, network)
+                && input.IsSame(last!.Value.Input, network)
                 ? old
-                : PlanNetwork(snapshot, node, network, containers[network.Id], vteps, ingress, sameRemotes ? old : null,
+                : PlanNetwork(input, network, containers[network.Id], vteps, ingress, sameRemotes ? old : null,
                     changes is null ? null : old));
         // Only endpoints have changed, which matters to the ranges only if one of them is a name server.
         var sameRanges = changes?.SelectMany(change => change.Versions)
@@ -74,7 +37,7 @@ public static class OverlayPlanner
         };
     }
 
-    /// <summary>Most changes are of an endpoint's state or weight, which do not alter the way to it.</summary>
+    /// <summary>Most changes are of an endpoint's state or weight, which do not alter the route to it.</summary>
     private static bool KeepsItsPlace(EndpointChange change) => change is ({ } was, { } now)
         && (was.NodeId, was.NetworkId, was.Mac) == (now.NodeId, now.NetworkId, now.Mac)
         && Equals(was.Address4, now.Address4) && Equals(was.Address6, now.Address6) && was.Served().SequenceEqual(now.Served());
@@ -153,9 +116,10 @@ public static class OverlayPlanner
     /// <param name="sameElsewhere">A plan of the network since which no endpoint of another node has come, gone or moved.</param>
     /// <param name="sameServices">A plan of the network since which no service has changed.</param>
     private static OverlayNetwork PlanNetwork(
-        Snapshot snapshot, NodeFacts node, Network network, IEnumerable<Endpoint> containers, Vteps all,
+        PlanInput input, Network network, IEnumerable<Endpoint> containers, Vteps all,
         Lazy<IReadOnlyDictionary<string, IngressNode>> ingressNodes, OverlayNetwork? sameElsewhere, OverlayNetwork? sameServices)
     {
+        var (snapshot, node) = (input.Snapshot, input.Node);
         // Null where it only leads connections into the network.
         var own = snapshot.NodeEndpoint(node.NodeId, network.Id);
         var hasHostClients = ForwardsHosts(node.NodeId) && LocalNetworks.HasHostClients(snapshot, network);
@@ -200,7 +164,7 @@ public static class OverlayPlanner
             HostAccess = hostAccess,
             Bypassed = BypassedNameServers.Of(snapshot, network, node.NameServers, sameServices?.Bypassed),
             PublishesContainerPorts = containers.Any(endpoint => HostPortPlanner.Publishes(network, endpoint)),
-            Blocked = node.Reused.ByNetwork.GetValueOrDefault(network.Id),
+            Blocked = input.Reused.ByNetwork.GetValueOrDefault(network.Id),
             Endpoints =
             [
                 .. containers

@@ -14,9 +14,9 @@ public sealed record ReusedAddresses(IReadOnlyDictionary<string, InboundBlock> B
 {
     public static ReusedAddresses None { get; } = new(new Dictionary<string, InboundBlock>());
 
-    /// <param name="uncommitted">Each endpoint with the committed endpoints that had one of its addresses.</param>
-    public static ReusedAddresses Of(IEnumerable<(Endpoint Endpoint, IReadOnlyList<Endpoint> Predecessors)> uncommitted) => new(uncommitted
-        .SelectMany(one => one.Predecessors.Where(old => !IsSameContainer(old, one.Endpoint)), (one, old) => (New: one.Endpoint, Old: old))
+    /// <param name="predecessors">By the id of an uncommitted endpoint, the committed endpoints that had one of its addresses.</param>
+    public static ReusedAddresses Of(IEnumerable<Endpoint> uncommitted, ILookup<string, Endpoint> predecessors) => new(uncommitted
+        .SelectMany(one => predecessors[one.Id].Where(old => !IsSameContainer(old, one)), (one, old) => (New: one, Old: old))
         .GroupBy(pair => pair.New.NetworkId)
         .ToDictionary(network => network.Key, network => new InboundBlock(
             network.SelectMany(pair => Reserves.AddressesOf(pair.New).Intersect(Reserves.AddressesOf(pair.Old))).ToHashSet(),

@@ -6,21 +6,17 @@ using OverlayNet.Vip;
 
 namespace OverlayNet.Daemon.Planners;
 
-/// <summary>From a snapshot to what the balancers of one node are to do. Pure: the same snapshot and moment give the same plan.</summary>
+/// <summary>From a node's state to what its balancers are to do. Pure.</summary>
 public static class VipPlanner
 {
-    /// <param name="suppressed">This node's endpoints that are known to be gone.</param>
-    /// <param name="now">Weights of endpoints that start slowly depend on it.</param>
-    /// <param name="last">The plan before and what it was made from. Networks and services that stay the same are the same objects, by
-    /// which the balancers know what they need not look at.</param>
-    /// <param name="uncommitted">Like <paramref name="routes"/>, the same as for <paramref name="last"/>.</param>
-    public static VipConfig Plan(Snapshot snapshot, string nodeId, IReadOnlySet<string> suppressed, DateTimeOffset now,
-        (PlanBasis Basis, VipConfig Plan)? last = null, PeerRoutes? routes = null, UncommittedNetworks? uncommitted = null)
+    /// <param name="last">The plan before, from an input with the same facts. Networks and services that stay the same are the same
+    /// objects, by which the balancers know what they need not look at.</param>
+    public static VipConfig Plan(PlanInput input, (PlanInput Input, VipConfig Plan)? last = null)
     {
-        var basis = new PlanBasis(snapshot, suppressed);
-        var containers = basis.ContainersOn(nodeId);
+        var (snapshot, nodeId, now) = (input.Snapshot, input.Node.NodeId, input.Now);
+        var containers = input.Containers();
         var planned = last?.Plan.Networks.ToDictionary(network => network.Id);
-        var fallsBackToNft = last?.Plan.Networks is [var any, ..] && ReferenceEquals(last.Value.Basis.Snapshot.Nodes, snapshot.Nodes)
+        var fallsBackToNft = last?.Plan.Networks is [var any, ..] && ReferenceEquals(last.Value.Input.Snapshot.Nodes, snapshot.Nodes)
             ? any.FallsBackToNft
             : FallbackBalancer.IsNft(snapshot);
         return new VipConfig
@@ -30,29 +26,29 @@ public static class VipPlanner
         };
 
         ServiceBackends BackendsOf(Service service) =>
-            (uncommitted ?? UncommittedNetworks.None).Restrict(snapshot.BackendsOf(service, routes, suppressed)).SeenFrom(nodeId);
+            input.Uncommitted.Restrict(snapshot.BackendsOf(service, input.Node.PeerRoutes, input.Suppressed)).SeenFrom(nodeId);
 
         VipNetwork Of(Network network)
         {
-            if (last?.Basis is not { } before || planned!.GetValueOrDefault(network.Id) is not { } old
+            if (last?.Input is not { } before || planned!.GetValueOrDefault(network.Id) is not { } old
                 || old.IngressOnly != (snapshot.NodeEndpoint(nodeId, network.Id) is null)
-                || (!basis.IsSame(before, network) && old.HostAccess != LocalNetworks.HasHostAccess(snapshot, nodeId, network)))
+                || (!input.IsSame(before, network) && old.HostAccess != LocalNetworks.HasHostAccess(snapshot, nodeId, network)))
                 return PlanNetwork(snapshot, nodeId, network, containers[network.Id], fallsBackToNft,
                     PlanServices(snapshot, nodeId, network, snapshot.OrderedServicesOf(network), now, BackendsOf, _ => []));
-            if (basis.IsSame(before, network) && !basis.DependsOnTime(network))
+            if (input.IsSame(before, network) && !input.DependsOnTime(network))
                 return old;
             var next = PlanNetwork(snapshot, nodeId, network, containers[network.Id], fallsBackToNft, ServicesSince(before, old, network));
             return next with { Tasks = old.Tasks, Services = old.Services } == old && next.Tasks.SequenceEqual(old.Tasks)
                 && next.Services.SequenceEqual(old.Services, ReferenceEqualityComparer.Instance) ? old : next;
         }
 
-        List<VipService> ServicesSince(PlanBasis before, VipNetwork old, Network network)
+        List<VipService> ServicesSince(PlanInput before, VipNetwork old, Network network)
         {
-            if (basis.ChangedEndpoints(before, network) is not { } changed)
+            if (input.ChangedEndpoints(before, network) is not { } changed)
             {
                 var known = old.Services.ToLookup(PeerPlanner.ServiceIdOf);
                 return PlanServices(snapshot, nodeId, network, snapshot.OrderedServicesOf(network), now, BackendsOf,
-                    service => basis.IsSame(before, service) ? known[service.Id] : []);
+                    service => input.IsSame(before, service) ? known[service.Id] : []);
             }
             var touched = changed.SelectMany(endpoint => endpoint.Served()).Distinct().Select(snapshot.Services.GetValueOrDefault);
             // Endpoints decide what is in a service and in its exports, not which of them there are.
@@ -162,7 +158,7 @@ public static class VipPlanner
         };
     }
 
-    /// <param name="planned">What a service was planned as from the same basis, with its exports; none: it was not.</param>
+    /// <param name="planned">What a service was planned as from the same input, with its exports; none: it was not.</param>
     private static List<VipService> PlanServices(Snapshot snapshot, string nodeId, Network network, IEnumerable<Service> services,
         DateTimeOffset now, Func<Service, ServiceBackends> backendsOf, Func<Service, IEnumerable<VipService>> planned)
     {

@@ -9,6 +9,9 @@ public sealed record LocalChanges(IReadOnlyList<Endpoint> Created, IReadOnlyList
 {
     public static LocalChanges None { get; } = new([], [], []);
 
+    /// <summary>By the id of a created endpoint, the committed endpoints that had one of its addresses.</summary>
+    public ILookup<string, Endpoint> Predecessors { get; init; } = Array.Empty<Endpoint>().ToLookup(endpoint => endpoint.Id);
+
     public Snapshot ApplyTo(Snapshot registry)
     {
         var puts = Updated.Where(endpoint => registry.Endpoints.ContainsKey(endpoint.Id)).ToList();

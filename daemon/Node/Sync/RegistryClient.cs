@@ -17,6 +17,7 @@ namespace OverlayNet.Daemon.Sync;
 /// </summary>
 /// <param name="session">Asked before anything is written in the node's name; null: nobody is.</param>
 public sealed partial class RegistryClient(HttpClient http, ManagerSelector selector, TimeProvider time, OwnSession? session = null)
+    : IRegistryWriter
 {
     // A manager may itself wait out an election before it answers.
     private static readonly TimeSpan MoveAfter = TimeSpan.FromSeconds(2);

@@ -15,7 +15,7 @@ namespace OverlayNet.Daemon.Sync;
 /// take it.</param>
 public sealed partial class SnapshotFollower(
     RegistryClient client, SnapshotFile file, TimeProvider time, ILogger<SnapshotFollower> logger,
-    Func<Snapshot, Snapshot, CancellationToken, Task<AssertResponse>>? reassert = null)
+    Func<Snapshot, Snapshot, CancellationToken, Task<AssertResponse>>? reassert = null) : IClusterView
 {
     private const string Name = "registry follower";
     private const long FirstIncarnation = 1;
@@ -30,14 +30,7 @@ public sealed partial class SnapshotFollower(
     private readonly Lock _gate = new();
     private readonly Lock _saving = new();
 
-    // Made at first use: when many containers end at once, most versions are never read.
-    private Lazy<Snapshot> _current = new(Snapshot.Empty);
-    private Func<LocalChanges> _local = () => LocalChanges.None;
-    private long _localVersion;
-
-    // What managers say; _current is that, what is held, and the local changes.
-    private Snapshot _registry = Snapshot.Empty;
-    private ImmutableDictionary<string, Endpoint> _held = ImmutableDictionary<string, Endpoint>.Empty;
+    private volatile LocalRegistry _local = LocalRegistry.Empty;
     private readonly ChangeSignal _changed = new();
     private readonly TaskCompletionSource _confirmed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly long _made = time.GetTimestamp();
@@ -50,29 +43,26 @@ public sealed partial class SnapshotFollower(
     // A change that could not be taken in would come again, and fail again.
     private bool _wantsWhole;
 
-    /// <summary>The newest registry this node knows, with what it holds (see <see cref="Held"/>) and its local changes.</summary>
-    public Snapshot Current => Volatile.Read(ref _current).Value;
+    public string NodeId => client.NodeId;
 
-    /// <summary>The newest registry as the managers have it.</summary>
-    public Snapshot Committed => Volatile.Read(ref _registry);
+    /// <summary>The newest version, for readers that need its parts to belong together.</summary>
+    public LocalRegistry Local => _local;
+
+    public Snapshot Current => _local.Merged;
+
+    public Snapshot Committed => _local.Committed;
 
     /// <summary>The registry that the daemon would start from after a reboot.</summary>
     public Snapshot Saved => Volatile.Read(ref _saved) ?? Snapshot.Empty;
 
-    /// <summary>Counts the calls of <see cref="SetLocal"/>, which change <see cref="Current"/> without changing its revision.</summary>
-    public long LocalVersion => Volatile.Read(ref _localVersion);
+    /// <inheritdoc cref="LocalRegistry.Held"/>
+    public IReadOnlyDictionary<string, Endpoint> Held => _local.Held;
 
-    /// <summary>Endpoints that this node goes on using although a registry of another incarnation lacks them; by id.</summary>
-    public IReadOnlyDictionary<string, Endpoint> Held => Volatile.Read(ref _held);
-
-    /// <summary>False until a snapshot was read from the file or a manager: then nothing is known, and nothing is not empty.</summary>
     public bool Synced { get; private set; }
 
-    /// <summary>Since the last word of a manager; null: never heard one.</summary>
     public TimeSpan? SinceContact =>
         Math.Max(Volatile.Read(ref _lastContact), client.LastAnswer) is var stamp and not 0 ? time.GetElapsedTime(stamp) : null;
 
-    /// <summary>A manager's watch stream is open and has spoken lately.</summary>
     public bool IsFollowing => Volatile.Read(ref _lastContact) is var stamp and not 0 && time.GetElapsedTime(stamp) < Silence;
 
     /// <summary>Since a manager was heard, or the daemon began to ask.</summary>
@@ -94,7 +84,6 @@ public sealed partial class SnapshotFollower(
     /// newest.</summary>
     public Task Confirmed => _confirmed.Task;
 
-    /// <summary>Completes at the next change.</summary>
     public Task Changed => _changed.Next;
 
     /// <summary>Reads the file of the run before.</summary>
@@ -111,7 +100,6 @@ public sealed partial class SnapshotFollower(
         Log.Loaded(logger, newest.Revision, newest.Endpoints.Count);
     }
 
-    /// <summary>The manager that is followed, or was last, has no majority: what is known may be behind.</summary>
     public bool Stale { get; private set; }
 
     /// <inheritdoc cref="HeartbeatResponse.SummaryBehind"/>
@@ -120,7 +108,6 @@ public sealed partial class SnapshotFollower(
     /// <summary>Why the managers rejected this node's last report after a restore; null: they did not.</summary>
     public string? ReportRejection { get; private set; }
 
-    /// <summary>Completes once <see cref="Current"/> is at least that new, or of another incarnation.</summary>
     public async Task WaitForAsync(long revision, CancellationToken cancellation)
     {
         var incarnation = Committed.Incarnation;
@@ -144,7 +131,7 @@ public sealed partial class SnapshotFollower(
     public void Retire(string endpointId)
     {
         lock (_gate)
-            Publish(_registry, _held.Remove(endpointId));
+            Publish(Committed, _local.Held.Remove(endpointId));
     }
 
     /// <summary>Shows this node's uncommitted changes in <see cref="Current"/>.</summary>
@@ -153,10 +140,9 @@ public sealed partial class SnapshotFollower(
     {
         lock (_gate)
         {
-            _local = local;
+            _local = _local.With(local);
             if (Synced)
-                Publish(_registry);
-            Interlocked.Increment(ref _localVersion);
+                _changed.Set();
         }
     }
 
@@ -216,24 +202,24 @@ public sealed partial class SnapshotFollower(
             if (isIdle && incomplete is null && message.Revision <= Committed.Revision)
             {
                 _confirmed.TrySetResult();
-                if (Twinned(_registry) is var twin && !ReferenceEquals(twin, _registry))
+                if (Twinned(Committed) is var twin && !ReferenceEquals(twin, Committed))
                     Publish(twin);
                 await ReportIfAskedAsync(watchdog.Token);
                 continue;
             }
             if (message.TraceParent is not null)
                 Supervisor.Raise(Name, Traced, message);
-            var known = _registry;
+            var known = Committed;
             if (message.Snapshot is not null && reassert is not null && Synced && known.Incarnation != 0
                 && message.Incarnation != known.Incarnation && message.Incarnation != _asserted.Incarnation)
             {
                 // Until the new registry knows what is here, the old one is gone by: it may have come from an older backup.
-                _asserted = (message.Incarnation, await ReportAsync(_local().ApplyTo(known), known.Apply(message), cancellation));
+                _asserted = (message.Incarnation, await ReportAsync(_local.Changes.ApplyTo(known), known.Apply(message), cancellation));
                 return;
             }
             // The time that this node needs for a large snapshot is not the manager's silence.
             watchdog.CancelAfter(Timeout.InfiniteTimeSpan);
-            var next = (incomplete ?? _registry).Apply(message);
+            var next = (incomplete ?? Committed).Apply(message);
             if (message.Snapshot is not null)
             {
                 DaemonInstruments.StreamEvents.Add(1, DaemonInstruments.Tag("event", "relisted"));
@@ -263,9 +249,9 @@ public sealed partial class SnapshotFollower(
         // Under the lock, or an endpoint that is retired meanwhile would return.
         lock (_gate)
         {
-            var held = SnapshotProtection.StillHeld(_held, next, changes);
+            var held = SnapshotProtection.StillHeld(_local.Held, next, changes);
             if (known.Incarnation != next.Incarnation && !isReported
-                && SnapshotProtection.Held(known.With([.. _held.Values]), next) is { IsEmpty: false } lost)
+                && SnapshotProtection.Held(known.With([.. _local.Held.Values]), next) is { IsEmpty: false } lost)
             {
                 // A snapshot from disk may be months old, and says nothing about what runs on other nodes.
                 held = held.SetItems(lost.Where(entry => Confirmed.IsCompleted || entry.Value.NodeId == client.NodeId));
@@ -304,10 +290,7 @@ public sealed partial class SnapshotFollower(
     {
         lock (_gate)
         {
-            _registry = registry = Twinned(registry);
-            Volatile.Write(ref _held, held ??= _held);
-            var local = _local;
-            Volatile.Write(ref _current, new(() => local().ApplyTo(registry.With([.. held.Values]))));
+            _local = _local.With(Twinned(registry), held ?? _local.Held);
             Synced = true;
         }
         _changed.Set();
@@ -324,7 +307,7 @@ public sealed partial class SnapshotFollower(
             // One more round when the daemon stops, or its next start would bring back what has just been removed.
             isLast = cancellation.IsCancellationRequested;
             var changed = Changed;
-            if (Synced && Volatile.Read(ref _registry) is var snapshot && !ReferenceEquals(snapshot, _saved))
+            if (Synced && Committed is var snapshot && !ReferenceEquals(snapshot, _saved))
             {
                 try
                 {

@@ -18,6 +18,12 @@ public sealed class ProjectTests
     public void A_project_can_use_only_these(string project, string usable) =>
         Assert.Equal(usable, string.Join(' ', References(project).Distinct().Order(StringComparer.Ordinal)));
 
+    [Fact]
+    public void Only_the_code_that_starts_the_daemon_knows_its_wiring() => Assert.Empty(
+        from file in Directory.EnumerateFiles(Path.Combine(Tree.Root, "daemon"), "*.cs", SearchOption.AllDirectories)
+        where Path.GetFileName(Path.GetDirectoryName(file)) != "Hosting" && File.ReadAllText(file).Contains("NodeAgent")
+        select file);
+
     /// <summary>Direct and indirect ones, by their folders.</summary>
     private static IEnumerable<string> References(string project) =>
         from element in XDocument.Load(Directory.GetFiles(Path.Combine(Tree.Root, project), "*.csproj").Single()).Descendants()

@@ -5,7 +5,7 @@ using OverlayNet.Daemon.Registry;
 namespace OverlayNet.Daemon.Runtimes.Cni;
 
 /// <summary>Answers the calls of the CNI plugin; the plugin itself only carries them here.</summary>
-internal sealed class CniHandler(NodeAgent agent)
+internal sealed class CniHandler(IRuntimeNode agent)
 {
     // Labels of the endpoint; together they are the key of an attachment in the specification.
     private const string NetworkLabel = "overlaynet.cni.network", ContainerLabel = "overlaynet.cni.container",
@@ -30,7 +30,7 @@ internal sealed class CniHandler(NodeAgent agent)
     }
 
     private string EndpointId(CniConfig config, string containerId, string ifName) =>
-        ContainerNames.EndpointId(agent.Membership.NodeId, config.Name, containerId, ifName);
+        ContainerNames.EndpointId(agent.Cluster.NodeId, config.Name, containerId, ifName);
 
     private async Task<byte[]> AddAsync(CniRequest request, CniConfig config, CniAttachment attachment, CancellationToken cancellation)
     {
@@ -65,7 +65,7 @@ internal sealed class CniHandler(NodeAgent agent)
     /// <summary>An endpoint that is already gone is not an error.</summary>
     private async Task<byte[]> RemoveAsync(Func<Endpoint, bool> which)
     {
-        if (!agent.Follower.Synced)
+        if (!agent.Cluster.Synced)
             throw new CniException(CniErrorCode.TryAgain, "this node has not reached a manager yet", "check 'overlaynet status'");
         await Task.WhenAll(agent.Endpoints.All.Where(which).Select(endpoint => agent.Attachments.DetachAsync(endpoint)));
         return [];
@@ -86,7 +86,7 @@ internal sealed class CniHandler(NodeAgent agent)
             throw new CniException(CniErrorCode.InvalidConfig,
                 $"prevResult: the result of CNI ADD lists no container interface {attachment.IfName} (with the sandbox field set)",
                 "give the unchanged result of this interface's ADD as \"prevResult\"");
-        if (agent.Follower.Current.Endpoints.GetValueOrDefault(EndpointId(config, attachment.ContainerId, attachment.IfName))
+        if (agent.Cluster.Current.Endpoints.GetValueOrDefault(EndpointId(config, attachment.ContainerId, attachment.IfName))
             is not { } endpoint)
             throw Changed($"container {attachment.ContainerId} no longer has an endpoint for {attachment.IfName} on this node");
         if (ContainerLink.Read(attachment.Netns, attachment.IfName) is not { } link || link.Mac != endpoint.Mac)
@@ -112,13 +112,13 @@ internal sealed class CniHandler(NodeAgent agent)
 
     private byte[] Status(CniConfig config)
     {
-        if (!agent.Follower.Synced)
+        if (!agent.Cluster.Synced)
             throw NotAvailable("this node has not reached a manager yet", "check 'overlaynet status'");
-        var silence = agent.Follower.SinceContact;
+        var silence = agent.Cluster.SinceContact;
         if (silence is null || silence > ManagerSilence)
             throw NotAvailable("no manager is reachable: running containers keep working, but new containers cannot be attached",
                 "restore the connection to a manager; check 'overlaynet status'");
-        if (agent.Follower.Current.Find(Kinds.Network, config.Network).Value is null)
+        if (agent.Cluster.Current.Find(Kinds.Network, config.Network).Value is null)
             throw NotAvailable($"network '{config.Network}' does not exist", $"create it: overlaynet network create {config.Network}");
         return [];
     }

@@ -1,5 +1,4 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 
@@ -8,19 +7,19 @@ namespace OverlayNet.Daemon.Runtimes.Cni;
 /// <summary>The plugin's way in. Refusals are CNI's own error objects: the plugin prints the body as it is.</summary>
 internal static class CniRoute
 {
-    public static ApiRoute For(ILocalNode daemon) =>
+    public static ApiRoute For(Func<IRuntimeNode> node) =>
         new("POST", "/v1/cni", Access.Local,
-            "Handle a CNI plugin call; results and errors use the CNI format", call => HandleAsync(call, daemon),
+            "Handle a CNI plugin call; results and errors use the CNI format", call => HandleAsync(call, node),
             OverlayNetJson.Default.CniRequest);
 
-    private static async Task HandleAsync(ApiCall call, ILocalNode daemon)
+    private static async Task HandleAsync(ApiCall call, Func<IRuntimeNode> node)
     {
         CniRequest? request = null;
         try
         {
             request = await call.BodyAsync(OverlayNetJson.Default.CniRequest, strict: false);
             await AnswerAsync(call, StatusCodes.Status200OK,
-                await new CniHandler(daemon.RequireAgent()).HandleAsync(request, call.Aborted));
+                await new CniHandler(node()).HandleAsync(request, call.Aborted));
         }
         catch (Exception e) when (e is CniException or RegistryException)
         {

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
@@ -14,7 +13,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// </summary>
 /// <param name="name">The runtime's name in logs and events.</param>
 internal sealed partial class ContainerFollower(
-    string name, NodeAgent agent, IRuntimeEndpoints endpoints, RuntimeConnection connection, TimeProvider time, ILogger logger,
+    string name, IRuntimeNode agent, IRuntimeEndpoints endpoints, RuntimeConnection connection, TimeProvider time, ILogger logger,
     CancellationToken stop)
 {
     /// <summary>Time between two syncs of all containers.</summary>
@@ -98,11 +97,11 @@ internal sealed partial class ContainerFollower(
     }
 
     /// <summary>Reacts to changes of endpoints and services, and to an outage of the runtime's API.</summary>
-    public Loop Loop => new($"{name} endpoints", _ => FollowEndpointsAsync()) { WakeOn = () => [agent.Follower.Changed] };
+    public Loop Loop => new($"{name} endpoints", _ => FollowEndpointsAsync()) { WakeOn = () => [agent.Cluster.Changed] };
 
     private async Task<TimeSpan> FollowEndpointsAsync()
     {
-        var services = agent.Follower.Current.Services;
+        var services = agent.Cluster.Current.Services;
         var current = endpoints.All.ToDictionary(endpoint => endpoint.Id);
         foreach (var endpoint in current.Values)
         {
@@ -177,7 +176,7 @@ internal sealed partial class ContainerFollower(
         lock (_gate)
         {
             var container = _containers.GetValueOrDefault(id).Container
-                ?? new TrackedContainer(endpoints, () => agent.Follower.Current,
+                ?? new TrackedContainer(endpoints, () => agent.Cluster.Current,
                     () => (Inspect ?? connection.Api.ContainerAsync)(id, stop), time);
             _containers[id] = (container, time.GetTimestamp());
             return container;

@@ -7,7 +7,7 @@ using OverlayNet.Kernel.Loops;
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
 /// <summary>Tells the address reserve which containers Docker has, stopped ones included, and which addresses they ask for.</summary>
-internal sealed class DockerClaims(NodeAgent agent, ContainerConnections connections, NetworkBindings bindings)
+internal sealed class DockerClaims(IRuntimeNode agent, ContainerConnections connections, NetworkBindings bindings)
 {
     // Connecting a stopped container to a network causes no event.
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(30);
@@ -23,8 +23,8 @@ internal sealed class DockerClaims(NodeAgent agent, ContainerConnections connect
     {
         try
         {
-            if (isConnected() && agent.Follower.Synced)
-                agent.Reserve.SetDockerClaims([.. (await connections.ListAsync(stop)).Select(ClaimOf).OfType<RestartClaim>()]);
+            if (isConnected() && agent.Cluster.Synced)
+                agent.SetDockerClaims([.. (await connections.ListAsync(stop)).Select(ClaimOf).OfType<RestartClaim>()]);
         }
         catch (DockerException)
         {
@@ -34,7 +34,7 @@ internal sealed class DockerClaims(NodeAgent agent, ContainerConnections connect
 
     private RestartClaim? ClaimOf(ContainerConnection connection)
     {
-        var (snapshot, settings) = (agent.Follower.Current, connection.Endpoint);
+        var (snapshot, settings) = (agent.Cluster.Current, connection.Endpoint);
         // Docker records the network's id at the container's first start, and keeps it when the network is created again.
         var network = bindings.Find(settings.NetworkID is { Length: > 0 } id ? id : connection.NetworkName) is { } bound
             ? snapshot.Networks.GetValueOrDefault(bound)

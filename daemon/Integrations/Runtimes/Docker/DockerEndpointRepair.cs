@@ -1,6 +1,5 @@
 using System.Net;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
@@ -8,7 +7,8 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 
 /// <summary>Registers endpoints that Docker has and the registry has lost, and removes those that Docker no longer has.</summary>
 internal sealed partial class DockerEndpointRepair(
-    NodeAgent agent, DockerEndpoints endpoints, NetworkBindings bindings, ContainerFollower containers, TimeProvider time, ILogger logger)
+    IRuntimeNode agent, DockerEndpoints endpoints, NetworkBindings bindings, ContainerFollower containers, TimeProvider time,
+    ILogger logger)
 {
     /// <summary>How long Docker must lack an endpoint before it is removed: the driver hears of it before the API lists it.</summary>
     private static readonly TimeSpan RemovalDelay = TimeSpan.FromSeconds(20);

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Security.Cryptography;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -11,12 +10,12 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// Finds Docker's endpoints among this node's. An endpoint starts as a lease (only its addresses are reserved), is then bound to Docker's
 /// endpoint id, and gets its namespace last.
 /// </summary>
-internal sealed class DockerEndpoints(NodeAgent agent, TimeProvider time)
+internal sealed class DockerEndpoints(IRuntimeNode agent, TimeProvider time)
 {
     // When this daemon last did something about an endpoint, by its id in the registry.
     private readonly ConcurrentDictionary<string, long> _touched = new();
 
-    public Snapshot Snapshot => agent.Follower.Current;
+    public Snapshot Snapshot => agent.Cluster.Current;
 
     public IEnumerable<Endpoint> All => agent.Endpoints.All.Where(RuntimeLabels.IsConfiguredByRuntime);
 
@@ -44,7 +43,7 @@ internal sealed class DockerEndpoints(NodeAgent agent, TimeProvider time)
         {
             Id = id,
             Name = $"docker-{id}",
-            NodeId = agent.Membership.NodeId,
+            NodeId = agent.Cluster.NodeId,
             Network = network.Id,
             Ip = ip?.ToString(),
             Ip6 = ip6?.ToString(),

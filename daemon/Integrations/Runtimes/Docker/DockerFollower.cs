@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
@@ -22,7 +21,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     private static readonly TimeSpan Replay = TimeSpan.FromMinutes(10);
     private readonly LoopGroup _loops;
     private readonly Lock _publishing = new();
-    private readonly NodeAgent _agent;
+    private readonly IRuntimeNode _agent;
     private readonly NetworkMirror _mirror;
     private readonly NetworkBindings _bindings;
     private readonly DefaultRouteKeeper _routes;
@@ -39,7 +38,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     private volatile string? _syncError;
     private volatile string _version = "";
 
-    public DockerFollower(NodeAgent agent, DockerEndpoints endpoints, DockerApi docker, NetworkMirror mirror, NetworkBindings bindings,
+    public DockerFollower(IRuntimeNode agent, DockerEndpoints endpoints, DockerApi docker, NetworkMirror mirror, NetworkBindings bindings,
         DefaultRouteKeeper routes, DockerClaims claims, TimeProvider time, ILogger logger)
     {
         (_agent, _mirror, _routes, _claims, _time, _logger) = (agent, mirror, routes, claims, time, logger);
@@ -68,7 +67,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
 
     public void Start() => _loops.Start(
         new Loop(Name, ContainerFollower.SyncPeriod, TrySyncAsync) { WakeOn = () => [_syncNow.Next] },
-        new Loop("docker changes", Loop.UntilWoken, SyncIfNetworksChanged) { WakeOn = () => [_agent.Follower.Changed] },
+        new Loop("docker changes", Loop.UntilWoken, SyncIfNetworksChanged) { WakeOn = () => [_agent.Cluster.Changed] },
         _claims.Watch(() => _connection.IsConnected),
         _containers.Loop,
         _connection.Watch(() => true, OnConnected, OnEvent));
@@ -92,7 +91,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         if (!_knowsAllContainers)
             return;
         lock (_publishing)
-            _agent.Dns.SetNeighbours(BridgeNeighbours.Of(_containers.Inspected, id => _bindings.Find(id) is not null));
+            _agent.SetDnsNeighbours(BridgeNeighbours.Of(_containers.Inspected, id => _bindings.Find(id) is not null));
     }
 
     private void OnConnected()
@@ -133,7 +132,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
 
     private async Task TrySyncAsync(CancellationToken stop)
     {
-        if (!_connection.IsConnected || !_agent.Follower.Synced)
+        if (!_connection.IsConnected || !_agent.Cluster.Synced)
             return;
         try
         {
@@ -149,7 +148,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
 
     private void SyncIfNetworksChanged()
     {
-        var networks = _agent.Follower.Current.Networks;
+        var networks = _agent.Cluster.Current.Networks;
         if (networks != _seenNetworks)
             _syncNow.Set();
         _seenNetworks = networks;

@@ -12,14 +12,14 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
     private static readonly TimeSpan SignalWait = TimeSpan.FromSeconds(1), MaxStopWait = TimeSpan.FromSeconds(7);
     private static readonly TimeSpan StopPollInterval = TimeSpan.FromMilliseconds(100);
     private readonly TimeProvider _time;
-    private readonly NodeAgent _agent;
+    private readonly IRuntimeNode _agent;
     private readonly DockerEndpoints _endpoints;
     private readonly DockerApi _api;
     private readonly NetworkMirror _mirror;
     private readonly DockerFollower _follower;
     private readonly string _pluginSocket;
 
-    private DockerRuntime(DaemonOptions options, NodeAgent agent, HttpClient nodeHttp, TimeProvider time, ILoggerFactory loggers)
+    private DockerRuntime(DaemonOptions options, IRuntimeNode agent, HttpClient nodeHttp, TimeProvider time, ILoggerFactory loggers)
     {
         var logger = loggers.CreateLogger<DockerRuntime>();
         (_agent, _time) = (agent, time);
@@ -51,7 +51,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
 
     public NetworkUsers Users { get; }
 
-    public static DockerRuntime Start(DaemonOptions options, NodeAgent agent, HttpClient nodeHttp, TimeProvider time,
+    public static DockerRuntime Start(DaemonOptions options, IRuntimeNode agent, HttpClient nodeHttp, TimeProvider time,
         ILoggerFactory loggers)
     {
         var runtime = new DockerRuntime(options, agent, nodeHttp, time, loggers);
@@ -92,7 +92,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         return new PartStatus
         {
             Name = "docker",
-            Revision = _agent.Reconciler.AppliedRevision,
+            Revision = _agent.AppliedRevision,
             Ok = error is null,
             LastError = error,
             Detail = $"{(pluginError is null ? "driver listening" : "driver not listening")}, {state.Text}, {count} endpoints",

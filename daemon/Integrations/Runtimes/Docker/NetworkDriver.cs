@@ -13,7 +13,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// request may come again, and those that take away may come for what is gone.
 /// </summary>
 internal sealed partial class NetworkDriver(
-    NodeAgent agent, DockerEndpoints endpoints, IpamDriver ipam, NetworkBindings bindings, NetworkMirror mirror,
+    IRuntimeNode agent, DockerEndpoints endpoints, IpamDriver ipam, NetworkBindings bindings, NetworkMirror mirror,
     GatewayChoice gateways, IReadOnlyList<IPAddress> resolvers, ILogger logger)
 {
     /// <summary>Label of an endpoint whose container has the routes to the resolver by it.</summary>
@@ -191,14 +191,14 @@ internal sealed partial class NetworkDriver(
         return wanted with
         {
             IpRange = Prefixes.Parse(wanted.Subnet!) is var (address, length) ? ipam.TakeOffer(Prefixes.Of(address, length)) : null,
-            Labels = new() { [NetworkLabels.CreatedBy] = request.NetworkID, [NetworkLabels.CreatedOn] = agent.Membership.NodeId },
+            Labels = new() { [NetworkLabels.CreatedBy] = request.NetworkID, [NetworkLabels.CreatedOn] = agent.Cluster.NodeId },
         };
     }
 
     private async Task<Network> CreateAsync(NetworkCreateRequest wanted)
     {
         var (network, revision) = await agent.Registry.CreateNetworkAsync(wanted, CancellationToken.None);
-        await agent.Follower.WaitForAsync(revision, CancellationToken.None);
+        await agent.Cluster.WaitForAsync(revision, CancellationToken.None);
         return network;
     }
 

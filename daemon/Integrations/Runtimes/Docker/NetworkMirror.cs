@@ -1,5 +1,4 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 
@@ -11,7 +10,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// again under a new id, and the stopped containers that refer to the old id are connected to the new one.
 /// </summary>
 internal sealed partial class NetworkMirror(
-    NodeAgent agent, DockerApi docker, ContainerConnections connections, NetworkBindings bindings, NetworkUsers users,
+    IRuntimeNode agent, DockerApi docker, ContainerConnections connections, NetworkBindings bindings, NetworkUsers users,
     SwarmLeaveRecovery swarm, string driver, ILogger logger) : IDisposable
 {
     /// <summary>Label of Docker's networks that this daemon made.</summary>
@@ -45,13 +44,13 @@ internal sealed partial class NetworkMirror(
         {
             var (all, containers) = (await docker.NetworksAsync(cancellation), await connections.ListAsync(cancellation));
             var ours = all.FindAll(IsOurs);
-            _isOutsideSwarm = agent.Follower.Current.Networks.Values.Any(network => network.Labels.ContainsKey(RuntimeLabels.SwarmNetwork))
+            _isOutsideSwarm = agent.Cluster.Current.Networks.Values.Any(network => network.Labels.ContainsKey(RuntimeLabels.SwarmNetwork))
                 && !await connections.IsInSwarmAsync(cancellation);
             foreach (var network in ours)
                 Recover(network);
             await swarm.SyncAsync(
                 [.. from network in all let id = bindings.Find(network.Id) where id is not null select new LinkedNetwork(network, id)],
-                containers, agent.Follower.Current.Networks.ContainsKey, cancellation);
+                containers, agent.Cluster.Current.Networks.ContainsKey, cancellation);
             foreach (var network in ours)
             {
                 if (await FollowAsync(network, containers, cancellation))
@@ -82,7 +81,7 @@ internal sealed partial class NetworkMirror(
         using var timeout = new CancellationTokenSource(DriverTimeout);
         try
         {
-            await (docker.Exists && agent.Follower.Synced && Linked(dockerId) is { } network && !IsOfSwarm(network)
+            await (docker.Exists && agent.Cluster.Synced && Linked(dockerId) is { } network && !IsOfSwarm(network)
                 ? SyncAsync(timeout.Token)
                 : ForgetAsync(dockerId, timeout.Token));
         }
@@ -126,14 +125,14 @@ internal sealed partial class NetworkMirror(
     private bool IsOurs(DockerNetwork network) => network.Driver == driver && network.Scope == "local";
 
     private Network? Linked(string dockerId) =>
-        bindings.Find(dockerId) is { } id ? agent.Follower.Current.Networks.GetValueOrDefault(id) : null;
+        bindings.Find(dockerId) is { } id ? agent.Cluster.Current.Networks.GetValueOrDefault(id) : null;
 
     /// <summary>A binding that was lost with our state directory is told by the network's own options.</summary>
     private void Recover(DockerNetwork network)
     {
         if (bindings.Find(network.Id) is not null)
             return;
-        var snapshot = agent.Follower.Current;
+        var snapshot = agent.Cluster.Current;
         var named = network.Options?.GetValueOrDefault(IpamDriver.NetworkOption)
             ?? network.IPAM?.Options?.GetValueOrDefault(IpamDriver.NetworkOption);
         var found = snapshot.Networks.Values.FirstOrDefault(
@@ -146,7 +145,7 @@ internal sealed partial class NetworkMirror(
     /// <summary>Docker has removed a network. If this Docker created the overlay network, that goes too, unless it is in use.</summary>
     private async Task ForgetAsync(string dockerId, CancellationToken cancellation)
     {
-        if (Linked(dockerId) is { } network && NetworkLabels.IsOwnedBy(network, dockerId, agent.Membership.NodeId)
+        if (Linked(dockerId) is { } network && NetworkLabels.IsOwnedBy(network, dockerId, agent.Cluster.NodeId)
             && bindings.All.Values.Count(id => id == network.Id) == 1
             && (await users.InUseAsync(network, cancellation) ?? await TryDeleteAsync(network, cancellation)) is { } reason)
         {
@@ -161,7 +160,7 @@ internal sealed partial class NetworkMirror(
         try
         {
             // Without the wait, the rest of this sync would create the network in Docker again.
-            await agent.Follower.WaitForAsync(await agent.Registry.DeleteNetworkAsync(network.Id, cancellation), cancellation);
+            await agent.Cluster.WaitForAsync(await agent.Registry.DeleteNetworkAsync(network.Id, cancellation), cancellation);
             return null;
         }
         catch (RegistryException e)
@@ -187,7 +186,7 @@ internal sealed partial class NetworkMirror(
         }
         // Docker cannot change a network, so an outdated one is replaced when no running container uses it.
         var isOutdated = network.Labels?.ContainsKey(ManagedLabel) == true
-            && !NetworkLabels.IsOwnedBy(known, network.Id, agent.Membership.NodeId)
+            && !NetworkLabels.IsOwnedBy(known, network.Id, agent.Cluster.NodeId)
             && ((network.Attachable && swarm.IsAtRisk) || network.EnableIPv6 != HostIPv6.Usable(known).Subnet6.HasValue
                 || NetworkLabels.OfCompose(known.Labels).Except(network.Labels).Any());
         return isOutdated && !containers.Exists(entry => entry.IsRunning && entry.Endpoint.NetworkID == network.Id)
@@ -222,7 +221,7 @@ internal sealed partial class NetworkMirror(
         try
         {
             var (_, revision) = await agent.Registry.UpdateNetworkAsync(network.Id, request, cancellation);
-            await agent.Follower.WaitForAsync(revision, cancellation);
+            await agent.Cluster.WaitForAsync(revision, cancellation);
             if (name != network.Name)
                 Log.Named(logger, network.Name, name);
         }
@@ -245,7 +244,7 @@ internal sealed partial class NetworkMirror(
             .ToLookup(entry => bindings.Find(entry.Endpoint.NetworkID), entry => entry.NetworkName);
         var missing = new Dictionary<string, string>();
         var before = bindings.All.Count;
-        foreach (var network in agent.Follower.Current.Networks.Values.Where(network => !IsOfSwarm(network))
+        foreach (var network in agent.Cluster.Current.Networks.Values.Where(network => !IsOfSwarm(network))
             .OrderBy(network => network.Name, StringComparer.Ordinal))
         {
             var names = needed[network.Id].Distinct().Where(name => !all.Exists(other => other.Name == name && IsOurs(other))).ToList();

@@ -14,7 +14,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// Docker knows of it.
 /// </summary>
 internal sealed class NetworkUsers(
-    NodeAgent agent, DockerApi docker, ContainerConnections connections, NetworkBindings bindings, HttpClient nodeHttp)
+    IRuntimeNode agent, DockerApi docker, ContainerConnections connections, NetworkBindings bindings, HttpClient nodeHttp)
 {
     private const string Path = "/v1/peer/docker-containers";
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
@@ -32,7 +32,7 @@ internal sealed class NetworkUsers(
 
     /// <returns>Why the network has to stay; null: no container uses it.</returns>
     public async Task<string?> InUseAsync(Network network, CancellationToken cancellation) =>
-        (await Task.WhenAll(agent.Follower.Current.DataNodes.Select(node => InUseOnAsync(node, network, cancellation))))
+        (await Task.WhenAll(agent.Cluster.Current.DataNodes.Select(node => InUseOnAsync(node, network, cancellation))))
             .FirstOrDefault(reason => reason is not null);
 
     private async Task<string?> InUseOnAsync(Node node, Network network, CancellationToken cancellation)
@@ -41,7 +41,7 @@ internal sealed class NetworkUsers(
         timeout.CancelAfter(Timeout);
         try
         {
-            var containers = await (node.Id == agent.Membership.NodeId
+            var containers = await (node.Id == agent.Cluster.NodeId
                 ? HereAsync(network.Id, timeout.Token)
                 : AskAsync(node, network, timeout.Token));
             return containers is [var first, ..] ? $"container {first} on node {node.Name} is connected to it" : null;
@@ -66,7 +66,7 @@ internal sealed class NetworkUsers(
     /// <returns>The containers' short ids.</returns>
     private async Task<List<string>> HereAsync(string networkId, CancellationToken cancellation)
     {
-        if (!docker.Exists || !agent.Follower.Current.Networks.TryGetValue(networkId, out var network))
+        if (!docker.Exists || !agent.Cluster.Current.Networks.TryGetValue(networkId, out var network))
             return [];
         try
         {

@@ -1,6 +1,5 @@
 using System.Net;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -9,7 +8,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// What swarm mode asks of a driver of global scope, on the swarm's leader: the network is made once, and the options answered
 /// here come to every node's <see cref="NetworkDriver.CreateNetworkAsync"/>. Addresses are the swarm's to give.
 /// </summary>
-internal sealed class SwarmDriver(NodeAgent agent)
+internal sealed class SwarmDriver(IRuntimeNode agent)
 {
     public async Task<AllocateNetworkResponse> AllocateNetworkAsync(AllocateNetworkRequest request)
     {
@@ -34,7 +33,7 @@ internal sealed class SwarmDriver(NodeAgent agent)
                 $"not start; create the network with --ip-range {Prefixes.Of(subnet.BaseAddress, subnet.PrefixLength + 1)}"
             : null;
 
-    private Network? Find(string swarmId) => agent.Follower.Current.Networks.Values
+    private Network? Find(string swarmId) => agent.Cluster.Current.Networks.Values
         .FirstOrDefault(known => known.Labels.GetValueOrDefault(RuntimeLabels.SwarmNetwork) == swarmId);
 
     private async Task<Network> CreateAsync(AllocateNetworkRequest request, Dictionary<string, string> options)
@@ -47,7 +46,7 @@ internal sealed class SwarmDriver(NodeAgent agent)
                 IpRange = Prefixes.Parse(wanted.Subnet!) is var (address, length) ? LastQuarter(Prefixes.Of(address, length)) : null,
                 Labels = new() { [RuntimeLabels.SwarmNetwork] = request.NetworkID },
             }, CancellationToken.None);
-            await agent.Follower.WaitForAsync(revision, CancellationToken.None);
+            await agent.Cluster.WaitForAsync(revision, CancellationToken.None);
             return network;
         }
         catch (RegistryException e)

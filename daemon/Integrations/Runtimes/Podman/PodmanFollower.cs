@@ -20,7 +20,7 @@ internal sealed class PodmanFollower : IAsyncDisposable
     /// <summary>podman 4 sends the event of a HEALTHCHECK before it stores the result.</summary>
     private static readonly TimeSpan HealthResultDelay = TimeSpan.FromMilliseconds(500);
     private readonly LoopGroup _loops;
-    private readonly NodeAgent _agent;
+    private readonly IRuntimeNode _agent;
     private readonly DockerApi _api;
     private readonly PodmanEndpoints _endpoints;
     private readonly Pods _pods;
@@ -30,7 +30,7 @@ internal sealed class PodmanFollower : IAsyncDisposable
     private readonly TimeProvider _time;
     private volatile string? _pollError;
 
-    public PodmanFollower(string socket, NodeAgent agent, TimeProvider time, ILogger<PodmanFollower> logger)
+    public PodmanFollower(string socket, IRuntimeNode agent, TimeProvider time, ILogger<PodmanFollower> logger)
     {
         (_agent, _time, _loops) = (agent, time, new LoopGroup(time));
         _api = new DockerApi(socket, Name);
@@ -51,7 +51,7 @@ internal sealed class PodmanFollower : IAsyncDisposable
 
     public void Start() => _loops.Start(
         new Loop(Name, ContainerFollower.SyncPeriod, _ => SyncAsync()) { WakeOn = () => [_syncNow.Next] },
-        new Loop("podman stops", PollStopsAsync) { WakeOn = () => [_agent.Follower.Changed] },
+        new Loop("podman stops", PollStopsAsync) { WakeOn = () => [_agent.Cluster.Changed] },
         _containers.Loop,
         _connection.Watch(() => _endpoints.All.Any(), _syncNow.Set, OnEvent));
 
@@ -73,7 +73,7 @@ internal sealed class PodmanFollower : IAsyncDisposable
         return count == 0 && error is null ? null : new PartStatus
         {
             Name = Name,
-            Revision = _agent.Reconciler.AppliedRevision,
+            Revision = _agent.AppliedRevision,
             Ok = error is null,
             LastError = error,
             Detail = $"{state}, {count} endpoints",

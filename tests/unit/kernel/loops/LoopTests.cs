@@ -66,7 +66,7 @@ public sealed class LoopTests : IAsyncDisposable
     {
         _group.Start(new Loop(_name, TimeSpan () => throw new IOException("broken")));
 
-        Assert.Equal([0.1, 0.2], [(await _time.FireNext()).TotalSeconds, (await _time.FireNext()).TotalSeconds]);
+        Assert.Equal((Second / 10, Second / 5), (await _time.FireNext(), await _time.FireNext()));
         Assert.Equal("broken", Supervisor.Loops.Single(loop => loop.Name == _name).LastError);
     }
 

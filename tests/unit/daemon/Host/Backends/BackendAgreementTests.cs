@@ -112,7 +112,7 @@ public sealed class BackendAgreementTests
     [Fact]
     public void A_change_of_one_container_keeps_the_plans_of_the_other_backends()
     {
-        var (before, planner) = (AllHealthy.Build(), new DnsPlanner(NodeA, new DnsForwardConfig(), []));
+        var (before, planner) = (AllHealthy.Build(), new DnsPlanner());
         var was = DnsOf(planner, before).Endpoints;
 
         var now = DnsOf(planner, before.With([before.Endpoints["first"] with { Weight = 2 }])).Endpoints;
@@ -121,14 +121,15 @@ public sealed class BackendAgreementTests
     }
 
     private static DnsService DnsOf(DnsPlanner planner, Snapshot snapshot) =>
-        planner.Plan(snapshot, synced: true, Now).Networks[0].Services.Single(service => service.Name == "web");
+        planner.Plan(InputOf(snapshot, NodeA, Now)).Networks[0].Services.Single(service => service.Name == "web");
 
     private static void AssertSame(IEnumerable<string> expected, IEnumerable<string> actual) =>
         Assert.Equal(expected.Order(StringComparer.Ordinal), actual.Order(StringComparer.Ordinal));
 
     private static void CheckBalancerAndOffer(BackendScenario scenario, Snapshot snapshot)
     {
-        var plan = VipPlanner.Plan(snapshot, NodeA, new HashSet<string>(), Now, routes: scenario.Routes).Networks[0].Services;
+        var input = InputOf(snapshot, NodeA, Now);
+        var plan = VipPlanner.Plan(input with { Node = input.Node with { PeerRoutes = scenario.Routes } }).Networks[0].Services;
         var servers = plan.Single(service => service.Id == Web).RealServers.Where(server => server.Weight > 0);
         AssertSame(scenario.ViaVip.Select(one => $"{one} {scenario.WeightOf(one)} {(one == BackendScenario.ExternalAddress ? 9090 : 0)}"),
             servers.Select(server => $"{server.Address4 ?? server.Address6} {server.Weight} {server.Port}"));
@@ -144,7 +145,7 @@ public sealed class BackendAgreementTests
 
     private static void CheckNamesAndHealth(BackendScenario scenario, Snapshot snapshot)
     {
-        AssertSame(scenario.Direct, Contributions.Serving(DnsOf(new DnsPlanner(NodeA, new DnsForwardConfig(), []), snapshot))
+        AssertSame(scenario.Direct, Contributions.Serving(DnsOf(new DnsPlanner(), snapshot))
             .Select(endpoint => endpoint.Addresses[0].ToString()));
         AssertSame(
             scenario.Own.Select(one => $"{one} {BackendScenario.PortOf(one)} {scenario.StateOf(one) is Healthy or Recovering}"),
@@ -168,7 +169,7 @@ public sealed class BackendAgreementTests
 
     private static void CheckMonitoring(BackendScenario scenario, Snapshot snapshot)
     {
-        using var metrics = new MetricsPage(TimeProvider.System);
+        using var metrics = new MetricsPage();
         var page = new Exposition();
         metrics.OfCatalog(page, snapshot, scenario.Routes);
         foreach (var (name, value) in new[] { ("endpoints", scenario.Total), ("endpoints_serving", scenario.HealthyCount),

@@ -302,7 +302,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
         await Round();
         Assert.All(["web1", "web2", "web3"], name => Assert.Equal(EndpointState.Unhealthy, State(name)));
         Assert.True(_fixture.Registry.Current.BackendsOf(_service).InPanic);
-        var plan = VipPlanner.Plan(_fixture.Registry.Current, RegistryFixture.Node(1).Id, new HashSet<string>(), _fixture.Time.GetUtcNow());
+        var plan = VipPlanner.Plan(TestRegistry.InputOf(_fixture.Registry.Current, RegistryFixture.Node(1).Id, _fixture.Time.GetUtcNow()));
         Assert.All(plan.Networks.Single().Services.Single().RealServers, server => Assert.Equal(8, server.Weight));
         Assert.Contains(_fixture.Events.Since(0), e => e is { Kind: "service", Action: "panic" });
     }

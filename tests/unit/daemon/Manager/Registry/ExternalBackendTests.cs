@@ -8,7 +8,6 @@ namespace OverlayNet.UnitTests.Daemon.Registry;
 /// <summary>Machines outside the cluster as a service's backends.</summary>
 public sealed class ExternalBackendTests : IAsyncLifetime
 {
-    private static readonly HashSet<string> None = [];
     private RegistryFixture _fixture = null!;
 
     private Snapshot Current => _fixture.Registry.Current;
@@ -189,6 +188,7 @@ public sealed class ExternalBackendTests : IAsyncLifetime
             StringComparer.Ordinal);
 
     private IReadOnlyList<OverlayNet.Vip.RealServer> Planned(Service service) =>
-        VipPlanner.Plan(Current, RegistryFixture.Node(1).Id, None, _fixture.Time.GetUtcNow()).Networks.Single().Services.Single(
+        VipPlanner.Plan(TestRegistry.InputOf(Current, RegistryFixture.Node(1).Id, _fixture.Time.GetUtcNow())).Networks.Single()
+            .Services.Single(
             planned => planned.Id == service.Id).RealServers;
 }

@@ -7,7 +7,6 @@ namespace OverlayNet.UnitTests.Daemon.Registry;
 /// <summary>One container behind two services: an application and its metrics.</summary>
 public sealed class SeveralServicesTests : IAsyncLifetime
 {
-    private static readonly HashSet<string> None = [];
     private RegistryFixture _fixture = null!;
     private Service _shop = null!, _metrics = null!;
     private Endpoint _endpoint = null!;
@@ -55,7 +54,7 @@ public sealed class SeveralServicesTests : IAsyncLifetime
         Assert.Equal([(_shop.Id, 0), (_metrics.Id, 0)], Planned());
 
         List<(string, int)> Planned() =>
-            [.. VipPlanner.Plan(Current, _endpoint.NodeId, None, _fixture.Time.GetUtcNow()).Networks.Single().Services
+            [.. VipPlanner.Plan(TestRegistry.InputOf(Current, _endpoint.NodeId, _fixture.Time.GetUtcNow())).Networks.Single().Services
                 .OrderByDescending(service => service.Name).Select(
                     service => (service.Id, Assert.Single(service.RealServers, server => server.EndpointId == _endpoint.Id).Weight))];
     }

@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Daemon.Registry;
@@ -60,6 +61,10 @@ internal static class TestRegistry
             Kind = EndpointKind.Node,
             Netns = "",
         };
+
+    /// <summary>The planners' input on a node that has observed nothing unusual.</summary>
+    public static PlanInput InputOf(Snapshot snapshot, string node = NodeA, DateTimeOffset now = default) =>
+        new(snapshot, new NodeFacts(node, IPAddress.Parse(node == NodeB ? "192.0.2.2" : "192.0.2.1"), 1500, 4789, []), now);
 
     public static Snapshot With(IEnumerable<Endpoint> endpoints, IEnumerable<Network>? networks = null,
         IEnumerable<Service>? services = null) => Snapshot.From(new RegistrySnapshot

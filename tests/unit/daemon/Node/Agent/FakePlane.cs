@@ -1,4 +1,5 @@
 using OverlayNet.Daemon.Apply;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Daemon.Agent;
@@ -24,8 +25,9 @@ internal sealed class FakePlane : IDataPlane
     /// <summary>Called for each revision that is applied; may throw, or take its time.</summary>
     public Action<long> Applying { get; set; } = _ => { };
 
-    public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Resync resync)
+    public ApplyOutcome Apply(PlanInput input, Resync resync)
     {
+        var (snapshot, suppressed) = (input.Snapshot, input.Suppressed);
         var whole = resync.Whole || resync.Periodic;
         lock (_gate)
             _calls.Add((snapshot.Revision, suppressed, whole));

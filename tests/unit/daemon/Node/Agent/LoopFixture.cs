@@ -31,7 +31,8 @@ internal sealed class LoopFixture : IAsyncDisposable
         }
         Follower = new SnapshotFollower(Manager.Client(), file, TimeProvider.System, NullLogger<SnapshotFollower>.Instance);
         Follower.Load();
-        Reconciler = new Reconciler(Follower, Plane, Resync, Time, NullLogger<Reconciler>.Instance);
+        var facts = InputOf(Follower.Current).Node;
+        Reconciler = new Reconciler(Follower, new PlanInputReader(() => facts, Time), Plane, Resync, Time, NullLogger<Reconciler>.Instance);
         Parts = new EndpointParts(NodeA, _directory.Path, Manager.Client(), Follower, () => true, TimeProvider.System);
     }
 

@@ -1,13 +1,14 @@
 using System.Net;
-using ApplyReport = OverlayNet.Overlay.ApplyReport;
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.Registry;
 using OverlayNet.Dns;
 using OverlayNet.Overlay;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers;
+using ApplyReport = OverlayNet.Overlay.ApplyReport;
 using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
 
 namespace OverlayNet.UnitTests.Daemon.Apply;
@@ -23,16 +24,14 @@ public sealed class DataPlaneTests
         13);
     private readonly Steps _steps = new();
     private readonly DataPlane _plane;
+    private PlanInput _input = InputOf(Snapshot.Empty);
     private long _revision = 7;
 
     public DataPlaneTests()
     {
         var time = new ManualTime();
         var balancers = new BalancerSet([new FakeBalancer(_steps)], NullLogger.Instance);
-        var facts = new NodeFacts(NodeA, IPAddress.Parse("192.0.2.1"), 1500, 4789, []);
-        _plane = new DataPlane(
-            new FakeOverlay(_steps), balancers, new FakeDns(_steps), new DnsPlanner(NodeA, new DnsForwardConfig(), []), () => facts,
-            _ => { }, (_, _, _, _, _) => { },
+        _plane = new DataPlane(new FakeOverlay(_steps), balancers, new FakeDns(_steps), _ => { }, (_, _, _, _, _) => { },
             new AppliedTraces(), time, NullLogger<DataPlane>.Instance);
     }
 
@@ -46,11 +45,11 @@ public sealed class DataPlaneTests
     [Fact]
     public void Balancers_are_applied_again_with_the_same_plan_until_a_missing_namespace_is_there()
     {
-        var snapshot = With([Own(NodeA, 2), Here]);
+        var input = InputOf(With([Own(NodeA, 2), Here]));
         int CallsOfOneApply()
         {
             _steps.BalancerCalls = 0;
-            Assert.Empty(_plane.Apply(snapshot, NoneGone, Resync.None).Errors);
+            Assert.Empty(_plane.Apply(input, Resync.None).Errors);
             return _steps.BalancerCalls;
         }
 
@@ -105,7 +104,8 @@ public sealed class DataPlaneTests
     {
         _steps.Done.Clear();
         var snapshot = With([Own(NodeA, 2), .. endpoints]);
-        var outcome = _plane.Apply(snapshot.Apply(new WatchMessage { Revision = ++_revision }), gone, Resync.None);
+        _input = _input with { Snapshot = snapshot.Apply(new WatchMessage { Revision = ++_revision }), Suppressed = gone };
+        var outcome = _plane.Apply(_input, Resync.None);
         Assert.Equal(_revision, outcome.Revision);
         return [.. _steps.Done];
     }

@@ -13,35 +13,35 @@ public class DnsPlannerTests
     [Fact]
     public void What_did_not_change_is_the_same_object_in_the_next_plan()
     {
-        var planner = new DnsPlanner(NodeA, new DnsForwardConfig(), []);
+        var planner = new DnsPlanner();
         var first = With([Own(NodeA, 2), Endpoint("e1", NodeA, 11), Endpoint("e2", NodeB, 12)]);
-        var before = planner.Plan(first, synced: true, Now);
+        var before = planner.Plan(InputOf(first, NodeA, Now));
         var changed = first.Apply(new WatchMessage
         {
             Revision = 8,
             Changes = [new RegistryChange { Endpoint = Endpoint("e2", NodeB, 12, EndpointState.Draining) }],
         });
 
-        var after = planner.Plan(changed, synced: true, Now);
+        var after = planner.Plan(InputOf(changed, NodeA, Now));
 
         var (was, now) = (before.Networks[0].Services[0], after.Networks[0].Services[0]);
         Assert.NotSame(was, now);
         Assert.Same(was.Endpoints[0], now.Endpoints[0]);
         Assert.Equal(DnsEndpointState.Draining, now.Endpoints[1].State);
-        Assert.Same(after.Networks[0], planner.Plan(changed, synced: true, Now).Networks[0]);
+        Assert.Same(after.Networks[0], planner.Plan(InputOf(changed, NodeA, Now)).Networks[0]);
     }
 
     [Fact]
     public void A_container_on_two_networks_sees_the_names_of_both()
     {
-        var planner = new DnsPlanner(NodeA, new DnsForwardConfig(), []);
+        var planner = new DnsPlanner();
         var second = Network("othernetwork", "back", 4098);
         var snapshot = With(
             [Own(NodeA, 2), Own(NodeA, 3, second.Id), Endpoint("e1", NodeA, 11),
                 Endpoint("e2", NodeA, 12, network: second.Id, service: null)],
             networks: [Network(), second]);
 
-        var sources = planner.Plan(snapshot, synced: true, Now).Sources;
+        var sources = planner.Plan(InputOf(snapshot, NodeA, Now)).Sources;
 
         Assert.Equal(4, sources.Count);
         Assert.All(sources, source => Assert.Equal(2, source.NetworkIds.Count));
@@ -50,14 +50,16 @@ public class DnsPlannerTests
     [Fact]
     public void One_namespace_under_two_paths_is_one_container()
     {
-        var planner = new DnsPlanner(NodeA, new DnsForwardConfig(), [], _ => "the same");
+        var planner = new DnsPlanner();
         var second = Network("othernetwork", "back", 4098);
         var snapshot = With(
             [Own(NodeA, 2), Own(NodeA, 3, second.Id), Endpoint("e1", NodeA, 11),
                 Endpoint("e2", NodeA, 12, network: second.Id, service: null, netns: "/proc/42/ns/net")],
             networks: [Network(), second]);
 
-        Assert.Equal(4, planner.Plan(snapshot, synced: true, Now).Sources.Count);
+        var keys = new Dictionary<string, string> { ["/run/netns/x"] = "the same", ["/proc/42/ns/net"] = "the same" };
+
+        Assert.Equal(4, planner.Plan(InputOf(snapshot, NodeA, Now) with { NamespaceKeys = keys }).Sources.Count);
     }
 
     [Fact]
@@ -67,7 +69,7 @@ public class DnsPlannerTests
             [Own(NodeA, 2), Endpoint("e1", NodeB, 11, EndpointState.Starting),
                 Endpoint("e2", NodeB, 12, EndpointState.Starting, netns: "")]);
 
-        var service = new DnsPlanner(NodeA, new DnsForwardConfig(), []).Plan(snapshot, synced: true, Now).Networks[0].Services[0];
+        var service = new DnsPlanner().Plan(InputOf(snapshot, NodeA, Now)).Networks[0].Services[0];
 
         Assert.Equal([("e1", DnsEndpointState.Starting, 0)], service.Endpoints.Select(one => (one.Name, one.State, one.Eighths)));
     }
@@ -109,9 +111,9 @@ public class DnsPlannerTests
     [Fact]
     public void Well_known_ports_get_their_srv_name()
     {
-        var planner = new DnsPlanner(NodeA, new DnsForwardConfig(), []);
+        var planner = new DnsPlanner();
 
-        var service = planner.Plan(With([Own(NodeA, 2), Endpoint("e1", NodeA, 11)]), synced: true, Now).Networks[0].Services[0];
+        var service = planner.Plan(InputOf(With([Own(NodeA, 2), Endpoint("e1", NodeA, 11)]), NodeA, Now)).Networks[0].Services[0];
 
         Assert.Equal(new DnsPort("http", "tcp", 8080, 80), Assert.Single(service.Ports));
     }
@@ -119,20 +121,20 @@ public class DnsPlannerTests
     [Fact]
     public void An_endpoint_that_starts_slowly_has_the_share_in_srv_that_the_balancer_gives_it()
     {
-        var planner = new DnsPlanner(NodeA, new DnsForwardConfig(), []);
+        var planner = new DnsPlanner();
         var service = Service(EndpointMode.Vip) with { SlowStartSeconds = 60 };
         var fresh = Endpoint("e1", NodeA, 11) with { StateSinceUnixMs = Now.ToUnixTimeMilliseconds() };
         var snapshot = With([Own(NodeA, 2), fresh, Endpoint("e2", NodeA, 12)], services: [service]);
 
         DnsEndpoint At(double seconds) =>
-            planner.Plan(snapshot, synced: true, Now.AddSeconds(seconds)).Networks[0].Services[0].Endpoints.Single(e => e.Id == "e1");
+            planner.Plan(InputOf(snapshot, NodeA, Now.AddSeconds(seconds))).Networks[0].Services[0].Endpoints.Single(e => e.Id == "e1");
 
         Assert.Equal([2, 5, 8], new[] { 0d, 30, 60 }.Select(seconds => At(seconds).Eighths));
         Assert.Same(At(61), At(3600));
         foreach (var seconds in Enumerable.Range(0, 70))
         {
-            var balanced = VipPlanner.Plan(snapshot, NodeA, new HashSet<string>(),
-                Now.AddSeconds(seconds)).Networks[0].Services[0].RealServers.Single(server => server.EndpointId == "e1").Weight;
+            var balanced = VipPlanner.Plan(InputOf(snapshot, NodeA, Now.AddSeconds(seconds)))
+                .Networks[0].Services[0].RealServers.Single(server => server.EndpointId == "e1").Weight;
             Assert.Equal(balanced, fresh.Weight * At(seconds).Eighths);
         }
     }
@@ -143,7 +145,7 @@ public class DnsPlannerTests
 
     private static DnsTestServer Serve(OverlayNet.Daemon.Registry.Snapshot snapshot)
     {
-        var network = new DnsPlanner(NodeA, new DnsForwardConfig(), []).Plan(snapshot, synced: true, Now).Networks[0];
+        var network = new DnsPlanner().Plan(InputOf(snapshot, NodeA, Now)).Networks[0];
         return new DnsTestServer(SampleConfig.Config with { Networks = [SampleConfig.Front with { Services = network.Services }] });
     }
 }

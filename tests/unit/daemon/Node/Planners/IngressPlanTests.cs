@@ -9,7 +9,6 @@ namespace OverlayNet.UnitTests.Daemon.Planners;
 /// <summary>Every node answers published ports, whatever runs there.</summary>
 public class IngressPlanTests
 {
-    private static readonly HashSet<string> NoneGone = [];
     private static readonly Endpoint[] OnB = [Own(NodeB, 2), Endpoint("e1", NodeB, 11)];
     private static readonly Service Published = Service() with
     {
@@ -21,19 +20,19 @@ public class IngressPlanTests
     {
         var snapshot = Snapshot(OnB, Published, NodeA, NodeB);
         var nodes = IngressNodes.Of(snapshot);
-        var overlay = Assert.Single(OverlayPlanner.Plan(snapshot, Facts(NodeA), NoneGone).Networks);
+        var overlay = Assert.Single(OverlayPlanner.Plan(InputOf(snapshot, NodeA)).Networks);
         Assert.Null(overlay.Node);
         Assert.False(overlay.HostAccess);
         Assert.Equal((nodes[NodeA].Address4, nodes[NodeA].Mac), (overlay.Ingress!.Address4, overlay.Ingress.Mac));
         Assert.Equal(["02:00:00:00:00:0b", nodes[NodeB].Mac.ToString()], overlay.Remotes.Select(remote => remote.Mac.ToString()));
         Assert.Equal((nodes[NodeB].Address4, nodes[NodeB].Address6), (overlay.Remotes[0].By4, overlay.Remotes[0].By6));
 
-        var vip = Assert.Single(VipPlanner.Plan(snapshot, NodeA, NoneGone, DateTimeOffset.UnixEpoch).Networks);
+        var vip = Assert.Single(VipPlanner.Plan(InputOf(snapshot, NodeA, DateTimeOffset.UnixEpoch)).Networks);
         Assert.True(vip.IngressOnly);
         Assert.Equal("e1", Assert.Single(Assert.Single(vip.Services).RealServers).EndpointId);
 
         // The node with the container knows the way back.
-        var back = Assert.Single(OverlayPlanner.Plan(snapshot, Facts(NodeB), NoneGone).Networks);
+        var back = Assert.Single(OverlayPlanner.Plan(InputOf(snapshot, NodeB)).Networks);
         Assert.Equal([nodes[NodeA].Address4, nodes[NodeA].Address6], Assert.Single(back.Remotes).Addresses);
     }
 
@@ -42,14 +41,14 @@ public class IngressPlanTests
     public void Nothing_is_led_to_nodes_that_do_not_say_that_they_take_it()
     {
         var snapshot = Snapshot([Own(NodeA, 3), Endpoint("e2", NodeA, 12), .. OnB], Published, NodeA);
-        var overlay = Assert.Single(OverlayPlanner.Plan(snapshot, Facts(NodeA), NoneGone).Networks);
+        var overlay = Assert.Single(OverlayPlanner.Plan(InputOf(snapshot, NodeA)).Networks);
         Assert.All(overlay.Remotes, remote => Assert.Null(remote.By4));
         Assert.Equal(
-            2, Assert.Single(VipPlanner.Plan(snapshot, NodeA, NoneGone, DateTimeOffset.UnixEpoch).Networks[0].Services).RealServers.Count);
+            2, Assert.Single(VipPlanner.Plan(InputOf(snapshot, NodeA, DateTimeOffset.UnixEpoch)).Networks[0].Services).RealServers.Count);
 
         snapshot = Snapshot(OnB, Published, NodeA);
-        Assert.Empty(Assert.Single(VipPlanner.Plan(snapshot, NodeA, NoneGone, DateTimeOffset.UnixEpoch).Networks[0].Services).RealServers);
-        Assert.Empty(OverlayPlanner.Plan(Snapshot(OnB, Published, NodeB), Facts(NodeA), NoneGone).Networks);
+        Assert.Empty(Assert.Single(VipPlanner.Plan(InputOf(snapshot, NodeA, DateTimeOffset.UnixEpoch)).Networks[0].Services).RealServers);
+        Assert.Empty(OverlayPlanner.Plan(InputOf(Snapshot(OnB, Published, NodeB), NodeA)).Networks);
     }
 
     [Fact]
@@ -61,7 +60,7 @@ public class IngressPlanTests
         Assert.Single(Plan(Published));
 
         static IEnumerable<OverlayNet.Overlay.OverlayNetwork> Plan(Service service) =>
-            OverlayPlanner.Plan(Snapshot(OnB, service, NodeA, NodeB), Facts(NodeA), NoneGone).Networks;
+            OverlayPlanner.Plan(InputOf(Snapshot(OnB, service, NodeA, NodeB), NodeA)).Networks;
     }
 
     [Fact]
@@ -82,6 +81,4 @@ public class IngressPlanTests
                     id => new RegistryChange {
                         Node = Node(id, id[..1], id == NodeA ? "192.0.2.1" : "192.0.2.2") with { Features = [IngressNodes.Feature] } })],
         });
-
-    private static NodeFacts Facts(string node) => new(node, IPAddress.Parse(node == NodeA ? "192.0.2.1" : "192.0.2.2"), 1500, 4789, []);
 }

@@ -2,7 +2,6 @@ using System.Net;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
-using OverlayNet.Dns;
 using OverlayNet.Overlay;
 using OverlayNet.Vip;
 using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
@@ -19,12 +18,12 @@ public sealed class ReplanningProperties
     {
         var (random, now) = (new Random(24), DateTimeOffset.UnixEpoch);
         var node = new NodeFacts(NodeA, IPAddress.Parse("192.0.2.1"), 1500, 4789, []);
-        var dns = new DnsPlanner(NodeA, new DnsForwardConfig(), []);
+        var dns = new DnsPlanner();
         var snapshot = With([Own(NodeA, 2)]);
         var second = snapshot.Services.Values.First() with { Id = "second", Name = "second", Vip4 = IPAddress.Parse("10.10.0.200") };
         snapshot = snapshot.Apply(new WatchMessage { Revision = snapshot.Revision + 1, Changes = [new() { Service = second }] });
-        (PlanBasis, OverlayConfig)? overlay = null;
-        (PlanBasis, VipConfig)? vip = null;
+        (PlanInput, OverlayConfig)? overlay = null;
+        (PlanInput, VipConfig)? vip = null;
         for (var step = 0; step < 3000; step++)
         {
             now += TimeSpan.FromSeconds(1);
@@ -55,12 +54,13 @@ public sealed class ReplanningProperties
                 continue;
             HashSet<string> gone = random.Next(5) == 0 ? ["e12"] : [];
 
-            overlay = (new PlanBasis(snapshot, gone), OverlayPlanner.Plan(snapshot, node, gone, overlay));
-            vip = (new PlanBasis(snapshot, gone), VipPlanner.Plan(snapshot, NodeA, gone, now, vip));
+            var input = new PlanInput(snapshot, node, now) { Suppressed = gone };
+            overlay = (input, OverlayPlanner.Plan(input, overlay));
+            vip = (input, VipPlanner.Plan(input, vip));
 
-            Same(OverlayPlanner.Plan(snapshot, node, gone), overlay.Value.Item2);
-            Same(VipPlanner.Plan(snapshot, NodeA, gone, now), vip.Value.Item2);
-            Same(new DnsPlanner(NodeA, new DnsForwardConfig(), []).Plan(snapshot, true, now, gone), dns.Plan(snapshot, true, now, gone));
+            Same(OverlayPlanner.Plan(input), overlay.Value.Item2);
+            Same(VipPlanner.Plan(input), vip.Value.Item2);
+            Same(new DnsPlanner().Plan(input), dns.Plan(input));
         }
     }
 

@@ -12,12 +12,12 @@ public sealed class ReusedAddressesTests
     [InlineData("blue", true)]
     [InlineData("red", false)]
     public void An_address_is_blocked_unless_Docker_says_that_its_previous_container_has_it(string? container, bool isBlocked) =>
-        Assert.Equal(isBlocked, ReusedAddresses.Of([(Docker("new", container, 2, 2), [Docker("old", "red", 2, 2)])]).ByNetwork.Count > 0);
+        Assert.Equal(isBlocked, Reused(Docker("new", container, 2, 2), Docker("old", "red", 2, 2)).ByNetwork.Count > 0);
 
     [Fact]
     public void A_container_with_its_own_IPv4_address_is_blocked_only_at_the_IPv6_address_of_another()
     {
-        var block = ReusedAddresses.Of([(Docker("new", "red", 2, 3), [Docker("a", "red", 2, 2), Docker("b", "blue", 3, 3)])])
+        var block = Reused(Docker("new", "red", 2, 3), Docker("a", "red", 2, 2), Docker("b", "blue", 3, 3))
             .ByNetwork["net"];
 
         Assert.Equal(IPAddress.Parse("fd00::3"), Assert.Single(block.Addresses));
@@ -31,7 +31,7 @@ public sealed class ReusedAddressesTests
     {
         var old = Docker("old", null, 2, 2) with { Labels = new Dictionary<string, string>(), RestartName = "db" };
 
-        Assert.Equal(isBlocked, ReusedAddresses.Of([(old with { Id = "new", RestartName = name }, [old])]) != ReusedAddresses.None);
+        Assert.Equal(isBlocked, Reused(old with { Id = "new", RestartName = name }, old) != ReusedAddresses.None);
     }
 
     private static Endpoint Docker(string id, string? container, int host4, int host6)
@@ -51,4 +51,7 @@ public sealed class ReusedAddressesTests
             Labels = labels,
         };
     }
+
+    private static ReusedAddresses Reused(Endpoint created, params Endpoint[] predecessors) =>
+        ReusedAddresses.Of([created], predecessors.ToLookup(_ => created.Id));
 }

@@ -44,10 +44,10 @@ public sealed class TunnelOnlyPlannerTests
     {
         var facts = Facts with { NameServers = [IPAddress.Parse("10.96.0.53")] };
         var snapshot = Changed(Encrypted, new() { Node = Node(NodeB, "b", "10.96.0.77") });
-        var before = OverlayPlanner.Plan(snapshot, facts, new HashSet<string>());
+        var before = OverlayPlanner.Plan(new(snapshot, facts, default));
         var next = Changed(snapshot, new() { Endpoint = Endpoint("dns", NodeB, 53, service: null) });
 
-        var after = OverlayPlanner.Plan(next, facts, new HashSet<string>(), (new PlanBasis(snapshot, new HashSet<string>()), before));
+        var after = OverlayPlanner.Plan(new(next, facts, default), (new(snapshot, facts, default), before));
 
         Assert.Equal([53, 77], Unguarded(before.TunnelOnly.Ranges));
         Assert.Equal([77], Unguarded(after.TunnelOnly.Ranges));
@@ -60,6 +60,6 @@ public sealed class TunnelOnlyPlannerTests
         snapshot.Apply(new WatchMessage { Incarnation = snapshot.Incarnation, Revision = snapshot.Revision + 1, Changes = [change] });
 
     private static IEnumerable<string> Ranges(Snapshot snapshot, NodeFacts facts) =>
-        OverlayPlanner.Plan(snapshot, facts, new HashSet<string>()).TunnelOnly.Ranges.Select(range => $"{range}")
+        OverlayPlanner.Plan(new(snapshot, facts, default)).TunnelOnly.Ranges.Select(range => $"{range}")
             .Order(StringComparer.Ordinal);
 }

@@ -58,7 +58,7 @@ public class WeightsTests
         var fresh = Endpoint("e1", NodeA, 11) with { StateSinceUnixMs = Start.ToUnixTimeMilliseconds() };
         var snapshot = With([Own(NodeA, 2), fresh, Endpoint("e2", NodeA, 12)], services: [service]);
 
-        var planned = Assert.Single(VipPlanner.Plan(snapshot, NodeA, new HashSet<string>(), Start.AddSeconds(20)).Networks[0].Services);
+        var planned = Assert.Single(VipPlanner.Plan(InputOf(snapshot, NodeA, Start.AddSeconds(20))).Networks[0].Services);
 
         Assert.Equal([4, 8], planned.RealServers.Select(server => server.Weight));
         Assert.True(Assert.Single(planned.Ports).PublishLocalOnly);
