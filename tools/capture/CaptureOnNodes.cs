@@ -62,7 +62,10 @@ internal sealed class CaptureOnNodes(ApiClient api, ClusterHistory cluster, Live
         ? found
         : throw new CommandFailure(ExitCodes.BadInput, $"--on '{name}': there is no such node", "see 'overlaynet node ls'");
 
-    private string Query() => Text.Query(("snap", Text.Number(local.SnapLength)), ("service", local.Target.Service),
+    private (string Name, string? Value)[] Query() =>
+    [
+        ("snap", Text.Number(local.SnapLength)), ("service", local.Target.Service),
         ("endpoint", local.Target.Endpoint), ("network", local.Target.Network), ("node", local.Target.Node),
-        ("vip", local.Target.Vip?.ToString()), ("filter", pick.Filter?.Text.ReplaceLineEndings(" ").Replace('\t', ' ')));
+        ("vip", local.Target.Vip?.ToString()), ("filter", pick.Filter?.Text.ReplaceLineEndings(" ").Replace('\t', ' ')),
+    ];
 }

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Capture.Cluster;
@@ -97,7 +98,7 @@ internal sealed class CaptureRun(ApiClient api, CaptureOptions options, Func<(st
     {
         try
         {
-            var status = await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation);
+            var status = await api.CallAsync(DaemonApi.Status, cancellation);
             return status.NodeId is { } id ? (id, await follower.ReadAsync(cancellation)) : default;
         }
         catch (Exception e) when (e is DaemonUnreachable || (e is CommandFailure && !isNeeded))

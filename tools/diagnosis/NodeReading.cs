@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using System.Globalization;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Diagnosis.Checks;
 using OverlayNet.Tools.Diagnosis.Probing;
@@ -36,10 +36,10 @@ internal sealed class NodeReading : IDisposable
             IReadOnlyList<VipExplanation> vips = [];
             if (node.Condition == DaemonCondition.Running)
             {
-                upstreams = await AskAsync(() => api.GetAsync("/v1/dns/upstreams", OverlayNetJson.Default.ListString, cancellation));
+                upstreams = await AskAsync(() => api.CallAsync(DnsApi.Upstreams, cancellation));
                 vips = node.Snapshot.Vips.Count == 0
                     ? []
-                    : await AskAsync(() => api.GetAsync("/v1/vip-explain", OverlayNetJson.Default.ListVipExplanation, cancellation)) ?? [];
+                    : await AskAsync(() => api.CallAsync(VipsApi.Explain, cancellation)) ?? [];
             }
             var input = CheckupInput.Read(node, upstreams, vips, new Investigator(node, new RemoteProbes(node, api)), TimeProvider.System);
             if (node.Condition != DaemonCondition.Running)
@@ -53,31 +53,27 @@ internal sealed class NodeReading : IDisposable
             T? Wait<T>(Func<Task<T>> question) where T : class => AskAsync(question).GetAwaiter().GetResult();
             return new NodeReading(node, api, input with
             {
-                PathTo = (other, network, family) => Wait(() => api.GetAsync(
-                    string.Create(CultureInfo.InvariantCulture,
-                        $"/v1/nodes/{Uri.EscapeDataString(other)}/path?network={Uri.EscapeDataString(network)}&family={family}"),
-                        OverlayNetJson.Default.PathReport, cancellation)),
+                PathTo = (other, network, family) => Wait(() => api.CallAsync(
+                    NodesApi.ProbePath.For(other).With(("network", network), ("family", Text.Number(family))), cancellation)),
                 Theirs =
                     other =>
-                        Wait(() => api.GetAsync($"/v1/nodes/{Uri.EscapeDataString(other)}/doctor", OverlayNetJson.Default.DoctorReport,
-                            cancellation))?.Findings,
+                        Wait(() => api.CallAsync(NodesApi.Doctor.For(other), cancellation))?.Findings,
                 Resolve = (name, type) =>
-                    Wait(() => api.GetAsync($"/v1/dns/query?name={Uri.EscapeDataString(name)}&type={type}",
-                        OverlayNetJson.Default.DnsQueryReport, cancellation)),
+                    Wait(() => api.CallAsync(DnsApi.Query.With(("name", name), ("type", type)), cancellation)),
                 Later = () =>
                 {
                     Await(Attempt.Moment);
-                    return Wait(() => api.GetAsync("/v1/snapshot", OverlayNetJson.Default.RegistrySnapshot, cancellation));
+                    return Wait(() => api.CallAsync(ClusterApi.Snapshot, cancellation));
                 },
                 LaterStatus = () =>
                 {
                     Await(Heartbeats);
-                    return Wait(() => api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation));
+                    return Wait(() => api.CallAsync(DaemonApi.Status, cancellation));
                 },
                 BackendsOf = service => !node.Status!.ManagersReachable ? null
                     : Wait(() =>
-                        api.GetAsync($"/v1/services/{service.Id}/backends", OverlayNetJson.Default.ListBackendReport, cancellation)),
-                Own = () => Wait(() => api.GetAsync("/v1/doctor", OverlayNetJson.Default.DoctorReport, cancellation)),
+                        api.CallAsync(ServicesApi.Backends.For(service.Id), cancellation)),
+                Own = () => Wait(() => api.CallAsync(DaemonApi.Doctor, cancellation)),
             });
         }
         catch

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Security;
 
 namespace OverlayNet.Daemon.Discovery;
@@ -27,8 +28,6 @@ internal sealed record ProbedNode(Uri Address, ManagersView? View, DateTime? Oth
 /// <summary>Asks another node what it knows about the managers.</summary>
 internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
 {
-    public const string Route = "/v1/peer/cluster";
-
     private readonly HttpClient _nodes = Client(ClusterTls.CreatePeerHandler(identity));
     private readonly HttpClient _managers = Client(ClusterTls.CreateHandler(() => identity.Current));
     private readonly HttpClient _unverified = Client(ClusterTls.CreateUnverifiedHandler());
@@ -85,7 +84,7 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
     {
         try
         {
-            return TrustBundle.Parse(await http.GetStringAsync(new Uri(address, "/v1/ca"), cancel));
+            return TrustBundle.Parse(await http.GetStringAsync(new Uri(address, ClusterApi.Authority.Target), cancel));
         }
         catch (Exception e) when (IsNoAnswer(e, cancel))
         {
@@ -97,7 +96,8 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
         new(handler) { Timeout = TimeSpan.FromSeconds(2), MaxResponseContentBufferSize = 1 << 16 };
 
     private static async Task<ManagersView?> ViewAsync(HttpClient http, Uri address, CancellationToken cancel) =>
-        JsonSerializer.Deserialize(await http.GetByteArrayAsync(new Uri(address, Route), cancel), ManagersJson.Default.ManagersView)
+        JsonSerializer.Deserialize(await http.GetByteArrayAsync(new Uri(address, NodeToNodeApi.ManagersView.Target), cancel),
+            ManagersJson.Default.ManagersView)
             is { Position: not null } view ? view : null;
 
     /// <summary>What the certificate of a node says, when one of the two does not accept the other's.</summary>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 
@@ -17,7 +18,7 @@ internal static class AgentGeneration
     /// <exception cref="RegistryException">503: the caller has a newer generation. The watch makes its own, finer check.</exception>
     public static void Check(ApiRoute route, ApiCall call)
     {
-        if (route.Path != "/v1/watch" && Of(call.Context) > call.Services.Registry?.Current.Incarnation)
+        if (route.Path != ClusterApi.Watch.Path && Of(call.Context) > call.Services.Registry?.Current.Incarnation)
             throw Refuse.Outdated();
     }
 

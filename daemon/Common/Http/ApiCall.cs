@@ -62,11 +62,6 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
             : throw Refuse.Invalid("invalid-query", name, text, "it is not a whole number", $"write ?{name}=1");
     }
 
-    /// <param name="strict">A field that is not known is a mistake, unless a node of a newer release says it on its own behalf.</param>
-    /// <param name="max">The largest body in bytes.</param>
-    public Task<T> BodyAsync<T>(JsonTypeInfo<T> type, bool strict, int max = RequestBody.MaxBytes) =>
-        RequestBody.ReadAsync(Context.Request, type, strict && !IsOfNewerNode, Aborted, max);
-
     /// <summary>The caller is a node of a newer release that asks on its own behalf.</summary>
     public bool IsOfNewerNode =>
         Caller.Kind is CallerKind.Worker or CallerKind.Manager
@@ -78,6 +73,14 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
     public RegistryException NotManager() => Services.Starting is { } starting
         ? Refuse.Unavailable($"this manager's cluster database is not ready: {starting()}")
         : Refuse.Conflict("not-a-manager", "node", null, "this node is a worker", "run the command on a manager; see 'overlaynet node ls'");
+
+    /// <summary>Refuses a body that is about another node than the path's <c>id</c>.</summary>
+    public void RequireNodeOfPath(string nodeId)
+    {
+        if (nodeId != Route("id"))
+            throw Refuse.Invalid("invalid-field", "nodeId", nodeId, $"the URL names a different node, {Route("id")}",
+                "send the same node id in the URL and the body");
+    }
 
     /// <summary>Refuses a worker that speaks for another node.</summary>
     /// <param name="nodeId">Empty: what it is about is on no node.</param>

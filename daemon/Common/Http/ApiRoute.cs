@@ -1,47 +1,35 @@
 using System.Text.Json.Serialization.Metadata;
+using OverlayNet.Contracts.Routes;
 
 namespace OverlayNet.Daemon.Http;
 
-/// <summary>Who may use a route.</summary>
-internal enum Access
+/// <summary>A declared operation, with the handler that serves it.</summary>
+internal sealed record ApiRoute : ApiOperation
 {
-    /// <summary>Without a certificate too.</summary>
-    Anyone,
+    public ApiRoute(ApiOperation operation, Func<ApiCall, Task> handle, JsonTypeInfo? response = null) : base(operation) =>
+        (Handle, Request, Response) = (handle, operation.Request, response ?? operation.Response);
 
-    /// <summary>Every member.</summary>
-    Read,
+    public Func<ApiCall, Task> Handle { get; init; }
+    public override JsonTypeInfo? Request { get; }
+    public override JsonTypeInfo? Response { get; }
 
-    /// <summary>A worker for what is about itself (the handler checks), managers and local callers for all.</summary>
-    OwnNode,
+    /// <summary>Runs a check of the caller before the body is read.</summary>
+    public ApiRoute After(Action<ApiCall> check) => this with
+    {
+        Handle = call =>
+        {
+            check(call);
+            return Handle(call);
+        },
+    };
 
-    /// <summary>Managers and local callers.</summary>
-    Manage,
+    /// <summary>For a path whose <c>id</c> is a node's: a worker may give only its own.</summary>
+    public ApiRoute ForOwnNode() => After(call => call.MayActFor(call.Route("id")));
 
-    /// <summary>Only at the node's own unix socket.</summary>
-    Local,
+    /// <param name="services">Asked at every request.</param>
+    public void Map(IEndpointRouteBuilder app, Func<ApiServices> services) =>
+        app.MapMethods(Path, [Method], context => RequestHandler.HandleAsync(context, this, services()));
 
-    /// <summary>Managers of a cluster that is a peer.</summary>
-    Peer,
-}
-
-/// <param name="Path">In ASP.NET Core's and OpenAPI's common form: <c>/v1/networks/{ref}</c>.</param>
-/// <param name="Quiet">Too frequent for the audit log, and no news: heartbeats.</param>
-/// <param name="Query">The query parameters that it accepts; see <see cref="QueryValidation"/> for any other.</param>
-/// <param name="Request">Null: no body.</param>
-/// <param name="Response">Null: not JSON of one type.</param>
-internal sealed record ApiRoute(
-    string Method,
-    string Path,
-    Access Access,
-    string Summary,
-    Func<ApiCall, Task> Handle,
-    JsonTypeInfo? Request = null,
-    JsonTypeInfo? Response = null,
-    int Success = StatusCodes.Status200OK,
-    string ContentType = "application/json",
-    bool Quiet = false,
-    params QueryParameter[] Query)
-{
     /// <summary>
     /// A change that somebody may want to follow. What nodes say all the time is none, nor is what begins or ends a membership: the work
     /// that starts there goes on for ever.

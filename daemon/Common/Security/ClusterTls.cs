@@ -4,6 +4,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Security;
@@ -75,7 +76,7 @@ public static class ClusterTls
         };
         try
         {
-            using var response = await http.GetAsync(new Uri(address, "/v1/ca"), cancel);
+            using var response = await http.GetAsync(new Uri(address, ClusterApi.Authority.Target), cancel);
         }
         catch (Exception e) when (e is HttpRequestException || (e is OperationCanceledException && !cancel.IsCancellationRequested))
         {

@@ -5,6 +5,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
@@ -166,7 +167,7 @@ public static class JoinClient
         HostPort manager, JoinToken token, JoinDetails details, CancellationToken cancel)
     {
         using var http = new HttpClient(Patient(ClusterTls.CreateUnverifiedHandler()));
-        using var response = await http.GetAsync(new Uri(manager.ToUri(), "/v1/ca"), cancel);
+        using var response = await http.GetAsync(new Uri(manager.ToUri(), ClusterApi.Authority.Target), cancel);
         if (response.StatusCode is HttpStatusCode.NotFound or HttpStatusCode.ServiceUnavailable)
             throw new HttpRequestException(response.StatusCode == HttpStatusCode.NotFound
                 ? "the host is a worker, or does not run OverlayNet"
@@ -216,7 +217,7 @@ public static class JoinClient
     {
         using var http = new HttpClient(Patient(ClusterTls.CreateHandler(authority)));
         using var content = JsonBody.Of(request, OverlayNetJson.Default.JoinRequest);
-        using var response = await http.PostAsync(new Uri(manager.ToUri(), "/v1/join"), content, cancel);
+        using var response = await http.PostAsync(new Uri(manager.ToUri(), ClusterApi.Join.Target), content, cancel);
         var body = await response.Content.ReadAsByteArrayAsync(cancel);
         try
         {

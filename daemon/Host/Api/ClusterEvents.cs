@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Threading.Channels;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
@@ -115,7 +116,7 @@ internal static class ClusterEvents
         [EnumeratorCancellation] CancellationToken cancel)
     {
         using var response = await http.GetAsync(
-            HostPort.Of(manager).ToUri("/v1/managers/events" + query), HttpCompletionOption.ResponseHeadersRead, cancel);
+            HostPort.Of(manager).ToUri(ManagersApi.Events.Target + query), HttpCompletionOption.ResponseHeadersRead, cancel);
         response.EnsureSuccessStatusCode();
         using var reader = new StreamReader(await response.Content.ReadAsStreamAsync(cancel));
         while (await reader.ReadLineAsync(cancel) is { } line)

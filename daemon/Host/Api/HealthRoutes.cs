@@ -1,15 +1,14 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
-using static OverlayNet.Contracts.OverlayNetJson;
 
 namespace OverlayNet.Daemon.Api;
 
 /// <summary>Routes of health: reports of agents, what managers ask of them, an application's own word, drains, backends.</summary>
 internal static class HealthRoutes
 {
-    private const string Get = "GET", Post = "POST";
     // Below the 8 s for which an agent waits for any answer: after those it takes the manager for failed, and connects again.
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(6),
         MaxWait = TimeSpan.FromSeconds(30), DrainLook = TimeSpan.FromMilliseconds(100);
@@ -17,35 +16,22 @@ internal static class HealthRoutes
     public static IReadOnlyList<ApiRoute> Manager { get; } =
     [
         .. RemovalRoutes.All,
-        new(Post, "/v1/nodes/{id}/health", Access.OwnNode, "Internal: report a node's health check results", ReportAsync,
-            Default.HealthReport, Default.ProbeTasks, Quiet: true),
-        new(Post, "/v1/managers/health", Access.Manage, "Internal: accept health reports forwarded by another manager", async call =>
+        AgentsApi.ReportHealth.Answer(Report),
+        ManagersApi.ShareHealth.Accept((call, shared) =>
         {
-            foreach (var report in (await call.BodyAsync(Default.HealthReports, strict: false)).Reports)
+            foreach (var report in shared.Reports)
                 call.Desk.Report(report, direct: false);
-            call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
-        }, Default.HealthReports, Success: StatusCodes.Status204NoContent, Quiet: true),
-        new(Get, "/v1/nodes/{id}/probes", Access.OwnNode, "Internal: wait for new health checks assigned to a node", ProbesAsync,
-            null, Default.ProbeTasks,
-            Query: [new("after", "version of the list of health checks that the node already has")]),
-        new(Get, "/v1/endpoints/{ref}/drain", Access.Read, "Show the progress of an endpoint's drain", DrainAsync, null,
-            Default.DrainReport,
-            Query: [new("network", "network name or id; required if the name exists on several networks"),
-                new("wait", "time to wait for the drain to finish, in seconds or with a unit, at most 30s; default: 0")]),
+        }),
+        AgentsApi.ProbeTasks.Answer(ProbesAsync).ForOwnNode(),
+        EndpointsApi.Drain.Answer(DrainAsync),
     ];
 
     public static IReadOnlyList<ApiRoute> Node(INodeControl daemon) =>
     [
-        new(Post, "/v1/endpoints/{ref}/check", Access.Local, "Report the result of a TTL health check for an endpoint on this node",
-            async call =>
-            {
-                var word = await call.BodyAsync(Default.CheckWord, strict: true);
-                daemon.Services.Health.Say(call.Route("ref"), word);
-                call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
-            }, Default.CheckWord, Success: StatusCodes.Status204NoContent),
+        EndpointsApi.ReportCheck.Accept((call, result) => daemon.Services.Health.Say(call.Route("ref"), result)),
     ];
 
-    public static Task BackendsAsync(ApiCall call)
+    public static List<BackendReport> Backends(ApiCall call)
     {
         var (current, views) = (call.Current, call.Manager.HealthViews);
         var service = Resolve.Service(current, call.Route("ref"), call.Query("network"));
@@ -53,8 +39,7 @@ internal static class HealthRoutes
         var now = call.Services.Time.GetUtcNow();
         var total = backends.All.Sum(backend => (long)backends.WeightOf(backend, now));
         var flows = call.Manager.Flows?.Invoke(service.Id).ToLookup(entry => entry.EndpointId);
-        return call.AnswerAsync(
-            [.. backends.All.OrderBy(backend => backend.Name, StringComparer.Ordinal).Select(backend => new BackendReport
+        return [.. backends.All.OrderBy(backend => backend.Name, StringComparer.Ordinal).Select(backend => new BackendReport
             {
                 Endpoint = backend.Name,
                 Node = backend.NodeName,
@@ -74,8 +59,7 @@ internal static class HealthRoutes
                     ? "panic mode: too few backends pass their health checks, so all backends receive traffic"
                     : views?.Held(backend.Id),
                 MissingIpVersion = backend.MissingIpVersion == 0 ? null : backend.MissingIpVersion,
-            })],
-            Default.ListBackendReport);
+            })];
     }
 
     /// <summary>Null when no path counts them.</summary>
@@ -86,35 +70,29 @@ internal static class HealthRoutes
     public static TimeSpan WaitOf(ApiCall call) =>
         TimeSpan.FromSeconds(Math.Clamp(call.Duration("wait")?.TotalSeconds ?? 0, 0, MaxWait.TotalSeconds));
 
-    private static async Task ReportAsync(ApiCall call)
+    private static ProbeTasks Report(ApiCall call, HealthReport report)
     {
-        var report = await call.BodyAsync(Default.HealthReport, strict: false);
-        if (report.NodeId != call.Route("id"))
-            throw Refuse.Invalid("invalid-field", "nodeId", report.NodeId, $"the URL names a different node, {call.Route("id")}",
-                "send the same node id in the URL and the body");
+        call.RequireNodeOfPath(report.NodeId);
         call.MayActFor(report.NodeId);
         call.Manager.Part?.Health.Pass(report);
-        await call.AnswerAsync(call.Desk.Report(report), Default.ProbeTasks);
+        return call.Desk.Report(report);
     }
 
-    private static async Task ProbesAsync(ApiCall call)
+    private static async Task<ProbeTasks> ProbesAsync(ApiCall call)
     {
-        call.MayActFor(call.Route("id"));
         // An open wait must not hold up the daemon's stop.
         using var ends = call.BeginStream();
-        ProbeTasks tasks;
         try
         {
-            tasks = await call.Desk.TasksAsync(call.Route("id"), call.Number("after") ?? -1, Timeout, ends.Token);
+            return await call.Desk.TasksAsync(call.Route("id"), call.Number("after") ?? -1, Timeout, ends.Token);
         }
         catch (OperationCanceledException) when (!call.Aborted.IsCancellationRequested)
         {
             throw Refuse.Unavailable(call.IsRevoked ? "the node was removed or demoted" : "this manager is stopping");
         }
-        await call.AnswerAsync(tasks, Default.ProbeTasks);
     }
 
-    private static async Task DrainAsync(ApiCall call)
+    private static async Task<DrainReport> DrainAsync(ApiCall call)
     {
         var until = call.Services.Time.GetTimestamp() +
             (long)(WaitOf(call).TotalSeconds * call.Services.Time.TimestampFrequency);
@@ -123,10 +101,7 @@ internal static class HealthRoutes
         {
             var report = desk.Drain(Resolve.Server(call.Current, call.Route("ref"), call.Query("network")));
             if (report.Done || call.Services.Time.GetTimestamp() >= until)
-            {
-                await call.AnswerAsync(report, Default.DrainReport);
-                return;
-            }
+                return report;
             await Task.Delay(DrainLook, call.Services.Time, call.Aborted);
         }
     }

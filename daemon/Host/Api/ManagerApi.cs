@@ -1,4 +1,3 @@
-using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Managers;
 
 namespace OverlayNet.Daemon.Api;
@@ -13,6 +12,6 @@ public static class ManagerApi
     public static void Map(IEndpointRouteBuilder app, Func<ManagerApiServices> services)
     {
         foreach (var route in ManagerRoutes.All)
-            app.MapMethods(route.Path, [route.Method], context => RequestHandler.HandleAsync(context, route, services()));
+            route.Map(app, services);
     }
 }

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Http;
@@ -17,7 +18,7 @@ internal static class ManagersViewRoute
     /// <param name="manager">Null on a worker.</param>
     public static void Map(WebApplication app, NodeContext local, ManagerPart? manager, ManagerDirectory directory)
     {
-        var route = new ApiRoute("GET", NodeProbe.Route, Access.Anyone, "Say where the managers are", call =>
+        var route = NodeToNodeApi.ManagersView.Handle(call =>
             call.Context.Connection.ClientCertificate is not { } asker
                 ? throw Refuse.Forbidden(call.By, "this request requires a cluster client certificate", "join the cluster first")
                 : call.AnswerAsync(View(local, manager, CertificateSubject.Of(asker)?.NodeId ?? ""), ManagersJson.Default.ManagersView));

@@ -4,6 +4,7 @@ using System.Text.Json.Schema;
 using System.Text.Json.Serialization.Metadata;
 using System.Text.RegularExpressions;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Http;
 
 namespace OverlayNet.Daemon.Api;
@@ -107,13 +108,13 @@ internal static partial class OpenApiDocument
 
     private static JsonObject Responses(ApiRoute route, JsonObject schemas)
     {
-        var success = route.Success == StatusCodes.Status204NoContent
+        var success = route.Success == HttpStatusCode.NoContent
             ? new JsonObject { ["description"] = "The request succeeded. The response has no body." }
             : Content("The request succeeded.", route.ContentType, Reference(route.Response, schemas));
         var headers = success["headers"] = new JsonObject { ["Warning"] = Header("299: a query parameter had no effect; 199: advice") };
         if (ConditionalRequest.HasTag(route.Response?.Type) && route.Method != "DELETE")
             headers["ETag"] = Header("the object's version, for If-Match");
-        var responses = new JsonObject { [Registry.Names.Text(route.Success)] = success };
+        var responses = new JsonObject { [Registry.Names.Text((int)route.Success)] = success };
         if (route.AcceptsIfMatch)
             responses["412"] = Error("The object does not match If-Match. Nothing was changed.");
         responses["default"] = Error("The request failed. The body has a stable code, a message and a remedy.");

@@ -1,4 +1,6 @@
+using System.Net;
 using System.Text.Json.Serialization.Metadata;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Http;
 
 namespace OverlayNet.Daemon.Api;
@@ -11,7 +13,7 @@ internal static class OperationIds
         var verb = route.Method switch
         {
             "GET" when route.Response?.Kind == JsonTypeInfoKind.Enumerable => "list",
-            "POST" when route.Success == StatusCodes.Status201Created => "create",
+            "POST" when route.Success == HttpStatusCode.Created => "create",
             "PATCH" => "update",
             _ => route.Method.ToLowerInvariant(),
         };

@@ -1,7 +1,7 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
-using static OverlayNet.Contracts.OverlayNetJson;
 
 namespace OverlayNet.Daemon.Api;
 
@@ -10,13 +10,13 @@ internal static class ProbeRoutes
 {
     public static IReadOnlyList<ApiRoute> For(INodeControl daemon) =>
     [
-        Probe("/healthz", "Check that this daemon is not hung, with or without managers", "not-alive", () => WhyNotAlive(daemon)),
-        Probe("/readyz", "Check that this node has applied the cluster state and has no failed part", "not-ready",
-            () => WhyNotAlive(daemon) ?? WhyNotReady(daemon)),
+        Probe(DaemonApi.Alive, "not-alive", () => WhyNotAlive(daemon)),
+        Probe(DaemonApi.Ready, "not-ready", () => WhyNotAlive(daemon) ?? WhyNotReady(daemon)),
     ];
 
     /// <summary>Load balancers and <c>wget --spider</c> probe with HEAD.</summary>
-    public static string[] MethodsOf(ApiRoute route) => route.Path is "/healthz" or "/readyz" ? [route.Method, "HEAD"] : [route.Method];
+    public static string[] MethodsOf(ApiRoute route) =>
+        route.Response?.Type == typeof(ProbeAnswer) ? [route.Method, "HEAD"] : [route.Method];
 
     private static string? WhyNotAlive(INodeControl daemon) => daemon.Alive ? null : "the daemon is stuck in an update of the kernel";
 
@@ -27,10 +27,9 @@ internal static class ProbeRoutes
                 ? $"parts of this node have failed: {string.Join(", ", failed)}"
                 : null;
 
-    private static ApiRoute Probe(string path, string summary, string code, Func<string?> problem) => new("GET", path, Access.Local,
-        summary, call => problem() is not { } message
-            ? call.AnswerAsync(new ProbeAnswer("ok"), Default.ProbeAnswer)
+    private static ApiRoute Probe(ApiOperation<NoBody, ProbeAnswer> operation, string code, Func<string?> problem) =>
+        operation.Answer(_ => problem() is not { } message
+            ? new ProbeAnswer("ok")
             : throw new RegistryException(StatusCodes.Status503ServiceUnavailable,
-                new ErrorBody { Code = code, Message = message, Field = "node", Remedy = "run 'overlaynet status' on this node" }),
-        null, Default.ProbeAnswer);
+                new ErrorBody { Code = code, Message = message, Field = "node", Remedy = "run 'overlaynet status' on this node" }));
 }

@@ -1,3 +1,4 @@
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Metrics;
 
@@ -7,17 +8,11 @@ namespace OverlayNet.Daemon.Api;
 /// (metrics.listen).</summary>
 internal static class ReadableRoutes
 {
-    private const string Get = "GET";
-
     public static IReadOnlyList<ApiRoute> For(INodeControl daemon) =>
     [
         .. ProbeRoutes.For(daemon),
-        new(Get, "/metrics", Access.Local, "Return this node's metrics in Prometheus text format",
-            call => MetricsAsync(call.Context, daemon), ContentType: Exposition.ContentType),
-        new(Get, "/v1/sd/prometheus", Access.Local, "List service backends as targets for Prometheus HTTP service discovery",
-            call => TargetsAsync(call.Context, daemon), null, ReadableJson.Default.ListTargetGroup,
-            Query: [new("service", "only this service, by name"), new("network", "only on this network, by name"),
-                new("port", "port name or number; default: the prometheus.port label, or else the service's first TCP port")]),
+        DaemonApi.Metrics.Handle(call => MetricsAsync(call.Context, daemon)),
+        new(DaemonApi.PrometheusTargets, call => TargetsAsync(call.Context, daemon), ReadableJson.Default.ListTargetGroup),
     ];
 
     /// <summary>The same without a caller's identity: whoever reaches the listener may read.</summary>
@@ -30,7 +25,7 @@ internal static class ReadableRoutes
 
     private static Task MetricsAsync(HttpContext context, INodeControl daemon)
     {
-        context.Response.ContentType = Exposition.ContentType;
+        context.Response.ContentType = ContentTypes.Prometheus;
         return context.Response.WriteAsync(daemon.Metrics(), context.RequestAborted);
     }
 

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
@@ -110,7 +111,7 @@ internal sealed partial class CertificateKeeper(
 
     private async Task<bool> TryTrustAsync(string hash, CancellationToken stop)
     {
-        using var response = await registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Get, "/v1/ca"), stop);
+        using var response = await registry.ForwardAsync(() => ClusterApi.Authority.ToRequest(), stop);
         var pem = await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(stop);
         if (TrustBundle.Hash(TrustBundle.Parse(pem)) != hash)
             return false;

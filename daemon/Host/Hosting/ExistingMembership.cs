@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 
@@ -91,10 +92,8 @@ internal sealed class ExistingMembership(Member member, TimeProvider time)
         byte[] body;
         try
         {
-            using var response = await member.Agent.Registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Post, "/v1/tokens/role")
-            {
-                Content = JsonBody.Of(new TokenRoleRequest(token.ToString()), OverlayNetJson.Default.TokenRoleRequest),
-            }, limited.Token);
+            using var response = await member.Agent.Registry.ForwardAsync(
+                () => TokensApi.Role.ToRequest(new TokenRoleRequest(token.ToString())), limited.Token);
             if (!response.IsSuccessStatusCode)
                 return response.StatusCode != HttpStatusCode.Gone;
             body = await response.Content.ReadAsByteArrayAsync(limited.Token);

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
@@ -12,10 +13,8 @@ namespace OverlayNet.Daemon.Hosting;
 /// </summary>
 internal static class LocalApi
 {
-    private const string DocumentPath = "/v1/openapi.json";
-
     /// <summary>Reads of what managers know beside the registry: a worker's copy has it not.</summary>
-    private static readonly string[] OnlyAtManagers = ["/v1/managers", "/v1/endpoints/{ref}/drain", "/v1/networks/{ref}/propagation"];
+    private static readonly string[] OnlyAtManagers = [ManagersApi.List.Path, EndpointsApi.Drain.Path, NetworksApi.Propagation.Path];
 
     /// <param name="member">Null: the node is a member of nothing.</param>
     public static void Map(IEndpointRouteBuilder app, INodeControl daemon, Func<Member?> member, EventLog audit, ILogger logger)
@@ -28,7 +27,7 @@ internal static class LocalApi
             app.MapMethods(route.Path, ProbeRoutes.MethodsOf(route), context => RequestHandler.HandleAsync(context, route, alone));
         foreach (var route in ManagerRoutes.All)
         {
-            if (route.Path == DocumentPath)
+            if (route.Path == ClusterApi.Document.Path)
                 app.MapMethods(route.Path, [route.Method],
                     context => RequestHandler.HandleAsync(
                         context, route with { Handle = call => DocumentAsync(call.Context, document.Value) }, alone));
@@ -39,7 +38,7 @@ internal static class LocalApi
         {
             Code = ErrorCodes.UnknownRoute,
             Message = $"there is no API route {context.Request.Method} {context.Request.Path}",
-            Remedy = $"list the routes with GET {DocumentPath}",
+            Remedy = $"list the routes with GET {ClusterApi.Document.Path}",
         }, OverlayNetJson.Default.ErrorBody, StatusCodes.Status404NotFound));
     }
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
@@ -74,12 +75,10 @@ internal sealed partial class NodeDaemon
         ErrorBody refusal;
         try
         {
-            using var first = await registry.ForwardAsync(
-                () => new HttpRequestMessage(HttpMethod.Post, $"/v1/nodes/{self.NodeId}/leave"), cancellation);
+            using var first = await registry.ForwardAsync(() => AgentsApi.Leave.For(self.NodeId).ToRequest(), cancellation);
             // A manager of an older release does not know that, and lets only managers remove nodes.
             using var second = first.StatusCode != HttpStatusCode.NotFound ? null
-                : await registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Delete, $"/v1/nodes/{self.NodeId}?force=true"),
-                    cancellation);
+                : await registry.ForwardAsync(() => NodesApi.Remove.For(self.NodeId).With(("force", "true")).ToRequest(), cancellation);
             var response = second ?? first;
             // Gone already: removed on a manager, or by an attempt that did not come to its end.
             if (response.IsSuccessStatusCode || response.StatusCode is HttpStatusCode.NotFound or HttpStatusCode.Gone)

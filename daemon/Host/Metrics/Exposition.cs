@@ -19,8 +19,6 @@ public readonly record struct HistogramSample(IReadOnlyList<double> Bounds, IRea
 /// </summary>
 public sealed class Exposition
 {
-    public const string ContentType = "text/plain; version=0.0.4; charset=utf-8";
-
     private readonly StringBuilder _text = new();
     private readonly HashSet<string> _families = new(StringComparer.Ordinal);
 

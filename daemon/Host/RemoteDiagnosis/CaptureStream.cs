@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Diagnostics;
 using System.Globalization;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
@@ -17,27 +18,12 @@ namespace OverlayNet.Daemon.RemoteDiagnosis;
 /// <param name="state">The daemon's state directory.</param>
 internal sealed class CaptureStream(string socket, string state)
 {
-    public const string ContentType = "application/x-pcapng";
-
     /// <summary>The most at once, of all callers.</summary>
     public const int Max = 4;
     public const int DefaultMegabytes = 256, MaxMegabytes = 4096;
     private const int LongestFrame = 262144, MinSnap = 64, LongestText = 2000, Chunk = 1 << 16;
     private static readonly DurationRange Duration = new("1s", "1h") { WholeSeconds = true };
-    private static readonly string[] Objects = ["service", "endpoint", "network", "node", "vip"];
     private readonly SemaphoreSlim _places = new(Max, Max);
-
-    /// <summary>The query of a capture, both on the node that is asked and on the one that captures.</summary>
-    public static QueryParameter[] Parameters { get; } =
-    [
-        .. Objects.Select(name =>
-            new QueryParameter(name,
-                $"the object whose packets are captured; give only one of {string.Join(", ", Objects)} (default: all " +
-                    "VXLAN and VRRP packets)")),
-        new("filter", "capture filter in pcap-filter syntax"), new("seconds",
-            "maximum duration in seconds or with a unit (default: 1h)"), new("megabytes", "maximum size in megabytes (default: 256)"),
-        new("snap", "bytes to keep of each packet (snapshot length)"),
-    ];
 
     /// <exception cref="RegistryException">400: a value that is none; 409: too many captures, or the program refused.</exception>
     public async Task AnswerAsync(ApiCall call, NodeContext local)
@@ -87,7 +73,7 @@ internal sealed class CaptureStream(string socket, string state)
             $"--duration={Text((int)duration.TotalSeconds)}",
             $"--snap={Text(Limit("snap", query("snap"), MinSnap, LongestFrame, LongestFrame))}",
         ];
-        foreach (var name in (string[])[.. Objects, "filter"])
+        foreach (var name in (string[])[.. QueryParameter.CaptureTargets, "filter"])
         {
             if (query(name) is not { } value)
                 continue;
@@ -133,7 +119,7 @@ internal sealed class CaptureStream(string socket, string state)
             while ((read = await output.ReadAsync(buffer, cancel)) > 0 && sent + read <= max)
             {
                 if (sent == 0)
-                    response.ContentType = ContentType;
+                    response.ContentType = ContentTypes.Pcapng;
                 await response.Body.WriteAsync(buffer.AsMemory(0, read), cancel);
                 sent += read;
             }

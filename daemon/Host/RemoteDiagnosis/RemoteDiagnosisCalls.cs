@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
@@ -18,18 +18,14 @@ internal static class RemoteDiagnosisCalls
 
     public static IReadOnlyList<ApiRoute> For(ILocalNode daemon) =>
     [
-        new("GET", "/v1/nodes/{ref}/clock", Access.Local, "Compare another node's clock with this node's clock", async call =>
+        NodesApi.Clock.Answer(async call =>
         {
             var node = Other(daemon, call);
             using var limit = Limit(call);
-            var offset = await AskAsync(
-                node, () => NodeClock.CompareAsync(daemon.NodeHttp, node.Name, HostPort.Of(node).ToUri(RemoteDiagnosisRoutes.Clock),
-                    limit.Token),
-                call.Aborted);
-            await call.AnswerAsync(offset, Default.ClockOffset);
-        }, null, Default.ClockOffset),
-        new("GET", "/v1/nodes/{ref}/path", Access.Local,
-            "Send test datagrams to and from another node through an overlay network, and count those that arrive", async call =>
+            var clock = HostPort.Of(node).ToUri(NodeToNodeApi.Clock.Target);
+            return await AskAsync(node, () => NodeClock.CompareAsync(daemon.NodeHttp, node.Name, clock, limit.Token), call.Aborted);
+        }),
+        NodesApi.ProbePath.Answer(async call =>
             {
                 var node = Other(daemon, call);
                 var family = call.Number("family") ?? 4;
@@ -40,34 +36,22 @@ internal static class RemoteDiagnosisCalls
                     call.Query("network") ?? throw Refuse.Invalid("invalid-query", "network", null, "the parameter is required",
                         "give the name of the network to test"));
                 using var limit = Limit(call);
-                var report = await AskAsync(node, () => ProbeAsync(daemon, node, network, (int)family, limit.Token), call.Aborted);
-                await call.AnswerAsync(report, Default.PathReport);
-            }, null, Default.PathReport, Query: [new("network", "network name or id"), new("family", "IP version, 4 or 6 (default: 4)")]),
-        new("GET", "/v1/nodes/{ref}/doctor", Access.Local,
-            "Run the host checks (settings, interfaces, firewall) on another node",
-            call => RelayAsync(daemon, call, RemoteDiagnosisRoutes.Doctor, Default.DoctorReport), null, Default.DoctorReport),
-        new("POST", "/v1/nodes/{ref}/test-packets", Access.Local, "Internal: have another node watch a probe packet", async call =>
-            await RelayAsync(daemon, call, RemoteDiagnosisRoutes.TestPackets, ProbeJson.Default.ProbeStarted,
-                JsonBody.Of(await call.BodyAsync(ProbeJson.Default.ProbeRequest, strict: false), ProbeJson.Default.ProbeRequest)),
-            ProbeJson.Default.ProbeRequest, ProbeJson.Default.ProbeStarted, Quiet: true),
-        new("POST", "/v1/nodes/{ref}/test-packets/{id}", Access.Local, "Internal: have that node send its probe packets and report",
-            call => RelayAsync(daemon, call, $"{RemoteDiagnosisRoutes.TestPackets}/{Uri.EscapeDataString(call.Route("id"))}",
-                ProbeJson.Default.ProbeReport), null, ProbeJson.Default.ProbeReport, Quiet: true),
-        new("GET", "/v1/nodes/{ref}/capture", Access.Local, "Capture packets on another node as pcapng (managers only)",
-            call => CaptureAsync(daemon, call), ContentType: CaptureStream.ContentType, Query: CaptureStream.Parameters),
+                return await AskAsync(node, () => ProbeAsync(daemon, node, network, (int)family, limit.Token), call.Aborted);
+            }),
+        NodesApi.Doctor.Answer(call => RelayAsync(daemon, call, NodeToNodeApi.Doctor)),
+        NodesApi.StartTestPackets.Answer((call, request) =>
+            RelayAsync(daemon, call, NodeToNodeApi.StartTestPackets, JsonBody.Of(request, NodeToNodeApi.StartTestPackets.Request!))),
+        NodesApi.FinishTestPackets.Answer(call => RelayAsync(daemon, call, NodeToNodeApi.FinishTestPackets.For(call.Route("id")))),
+        NodesApi.Capture.Handle(call => CaptureAsync(daemon, call)),
     ];
 
-    /// <summary>Passes a request on to the node that it names, with the same method.</summary>
-    private static async Task RelayAsync<T>(ILocalNode daemon, ApiCall call, string path, JsonTypeInfo<T> type, HttpContent? body = null)
+    /// <summary>Passes a request on to the node that it names.</summary>
+    private static async Task<TAnswer> RelayAsync<TBody, TAnswer>(ILocalNode daemon, ApiCall call, ApiOperation<TBody, TAnswer> operation,
+        HttpContent? body = null)
     {
         var node = Other(daemon, call);
         using var limit = Limit(call);
-        using var request = new HttpRequestMessage(new(call.Context.Request.Method), HostPort.Of(node).ToUri(path)) { Content = body };
-        await call.AnswerAsync(await AskAsync(node, async () =>
-        {
-            using var answer = await daemon.NodeHttp.SendAsync(request, limit.Token);
-            return await ReadAsync(node, answer, type, limit.Token);
-        }, call.Aborted), type);
+        return await AskAsync(node, () => SendAsync(daemon, node, operation, body, limit.Token), call.Aborted);
     }
 
     private static async Task<PathReport> ProbeAsync(ILocalNode daemon, Node node, Network network, int family, CancellationToken cancel)
@@ -79,11 +63,9 @@ internal static class RemoteDiagnosisCalls
         using var content = JsonBody.Of(
             new PathProbeRequest { Network = network.Id, Family = family, Port = socket.Port, Token = Convert.ToHexString(token) },
             Default.PathProbeRequest);
-        using var begun = await daemon.NodeHttp.PostAsync(HostPort.Of(node).ToUri(RemoteDiagnosisRoutes.Path), content, cancel);
-        var started = await ReadAsync(node, begun, Default.PathProbeStarted, cancel);
+        var started = await SendAsync(daemon, node, NodeToNodeApi.StartPathProbe, content, cancel);
         var back = await socket.ExchangeAsync(started.Port, cancel);
-        using var ended = await daemon.NodeHttp.GetAsync(HostPort.Of(node).ToUri($"{RemoteDiagnosisRoutes.Path}/{started.Id}"), cancel);
-        var seen = await ReadAsync(node, ended, Default.PathProbeSeen, cancel);
+        var seen = await SendAsync(daemon, node, NodeToNodeApi.FinishPathProbe.For(started.Id), null, cancel);
         return new PathReport
         {
             Node = node.Name,
@@ -105,12 +87,12 @@ internal static class RemoteDiagnosisCalls
                 "this node is a worker, and only managers can capture on other nodes",
                 "run the command on a manager; see 'overlaynet node ls'");
         using var request = new HttpRequestMessage(
-            HttpMethod.Get, HostPort.Of(node).ToUri(RemoteDiagnosisRoutes.Capture + call.Context.Request.QueryString));
+            HttpMethod.Get, HostPort.Of(node).ToUri(NodeToNodeApi.Capture.Target + call.Context.Request.QueryString));
         using var response = await AskAsync(
             node, () => daemon.NodeHttp.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, call.Aborted), call.Aborted);
         if (!response.IsSuccessStatusCode)
             throw await RefusedAsync(node, response, call.Aborted);
-        call.Context.Response.ContentType = CaptureStream.ContentType;
+        call.Context.Response.ContentType = ContentTypes.Pcapng;
         try
         {
             await response.Content.CopyToAsync(call.Context.Response.Body, call.Aborted);
@@ -153,10 +135,15 @@ internal static class RemoteDiagnosisCalls
         }
     }
 
-    private static async Task<T> ReadAsync<T>(Node node, HttpResponseMessage response,
-        JsonTypeInfo<T> type, CancellationToken cancel) => response.IsSuccessStatusCode
-            ? JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(cancel), type)!
+    private static async Task<TAnswer> SendAsync<TBody, TAnswer>(ILocalNode daemon, Node node, ApiOperation<TBody, TAnswer> operation,
+        HttpContent? body, CancellationToken cancel)
+    {
+        using var request = new HttpRequestMessage(new(operation.Method), HostPort.Of(node).ToUri(operation.Target)) { Content = body };
+        using var response = await daemon.NodeHttp.SendAsync(request, cancel);
+        return response.IsSuccessStatusCode
+            ? JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(cancel), operation.Response!)!
             : throw await RefusedAsync(node, response, cancel);
+    }
 
     private static async Task<RegistryException> RefusedAsync(Node node, HttpResponseMessage response, CancellationToken cancel)
     {

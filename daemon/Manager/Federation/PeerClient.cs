@@ -1,8 +1,8 @@
 using System.Net;
 using System.Security.Authentication;
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
@@ -24,13 +24,13 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
     public static bool IsRefusal(Exception failure) => failure.InnerException is AuthenticationException;
 
     /// <exception cref="RegistryException">502: no manager answers, or one refuses or says what cannot be read.</exception>
-    public async Task<TAnswer> PostAsync<TBody, TAnswer>(string path, TBody body, JsonTypeInfo<TBody> bodyType,
-        JsonTypeInfo<TAnswer> answerType, CancellationToken cancel)
+    public async Task<TAnswer> PostAsync<TBody, TAnswer>(ApiOperation<TBody, TAnswer> operation, TBody body, CancellationToken cancel)
     {
-        var (status, answer) = await SendAsync(HttpMethod.Post, path, JsonSerializer.SerializeToUtf8Bytes(body, bodyType), false, cancel);
+        var json = JsonSerializer.SerializeToUtf8Bytes(body, operation.Request!);
+        var (status, answer) = await SendAsync(HttpMethod.Post, operation.Target, json, false, cancel);
         Limits.Check("answer", answer.Length, RequestBody.MaxBytes, "bytes");
         if (status == HttpStatusCode.OK)
-            return RequestBody.Parse(answer, answerType, strict: false);
+            return RequestBody.Parse(answer, operation.Response!, strict: false);
         var error = RequestBody.Parse(answer, OverlayNetJson.Default.ErrorBody, strict: false);
         throw Failure("peer-refuses", $"refused the request: {Plain(error.Message)}", $"in the peer cluster: {Plain(error.Remedy)}",
             status == HttpStatusCode.Forbidden ? new AuthenticationException(Plain(error.Message)) : null);

@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
@@ -18,7 +19,6 @@ namespace OverlayNet.Daemon.Federation;
 /// </summary>
 internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secrets, OfferHold hold, string nodeId, TimeProvider time)
 {
-    public const string ExchangePath = "/v1/peering/exchange";
     private const string Name = "data centres";
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500), Silent = TimeSpan.FromSeconds(5),
         AfterFailure = TimeSpan.FromSeconds(2), ManagerSilent = TimeSpan.FromSeconds(3);
@@ -124,7 +124,7 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
         {
             var (contact, type) = (ContactOf(peer), FederationJson.Default.PeerExchange);
             var question = await SayAsync(peer, contact.TheyHave, cancel);
-            var answer = await (await ClientOfAsync(peer, cancel)).PostAsync(ExchangePath, question, type, type, cancel);
+            var answer = await (await ClientOfAsync(peer, cancel)).PostAsync(PeeringApi.Exchange, question, cancel);
             contact.TheyHave = answer.Has;
             await TakeAsync(peer, answer, cancel);
             return null;

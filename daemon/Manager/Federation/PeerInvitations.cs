@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
@@ -12,7 +13,6 @@ namespace OverlayNet.Daemon.Federation;
 /// <summary>How two clusters become peers: one makes a token, the other shows it, once and within ten minutes.</summary>
 internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets secrets, TimeProvider time)
 {
-    public const string AcceptPath = "/v1/peering/accept";
     private static readonly TimeSpan Life = TimeSpan.FromMinutes(10);
 
     /// <summary>An earlier token for the same name ends.</summary>
@@ -123,15 +123,14 @@ internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets s
         List<string> hosts, Peer? renewed, CancellationToken cancel)
     {
         using var anybody = new PeerClient(name, ClusterTls.CreateUnverifiedHandler(), hosts, null);
-        var pem = Encoding.ASCII.GetString((await anybody.SendAsync(HttpMethod.Get, "/v1/ca", [], false, cancel)).Body);
+        var pem = Encoding.ASCII.GetString((await anybody.SendAsync(HttpMethod.Get, ClusterApi.Authority.Target, [], false, cancel)).Body);
         using var authority = Find(pem, token.Fingerprint) ?? throw Refuse.Invalid("wrong-cluster", "host", string.Join(", ", hosts),
             "the host is not a manager of the cluster that created the token", "give the address of one of that cluster's managers");
         using var client = new PeerClient(name, ClusterTls.CreateHandler(authority), hosts, null);
         var slots = registry.Current.Peers.Values.Where(peer => peer.Id != renewed?.Id).Select(peer => peer.Slot);
         var ask = new PeerAcceptRequest(token.Secret, PeerSecrets.New(), registry.Current.ClusterId, [.. slots], await SiteAsync(cancel),
             renewed?.Id);
-        return (await client.PostAsync(AcceptPath, ask, FederationJson.Default.PeerAcceptRequest,
-            FederationJson.Default.PeerAcceptResponse, cancel), ask.Secret);
+        return (await client.PostAsync(PeeringApi.Accept, ask, cancel), ask.Secret);
     }
 
     private static Peer Checked(PeerAcceptResponse other, string name, string allow, string secret)

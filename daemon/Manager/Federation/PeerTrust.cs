@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 
@@ -12,8 +13,6 @@ namespace OverlayNet.Daemon.Federation;
 /// </summary>
 internal static class PeerTrust
 {
-    public const string Path = "/v1/peering/trust";
-
     /// <param name="clusterId">Of the cluster that answers. Both have the same secret, and an answer must not be reflected.</param>
     public static PeerTrustResponse Answer(string secret, string clusterId, string nonce, string authorities) => new(authorities,
         Convert.ToHexStringLower(HMACSHA256.HashData(Encoding.ASCII.GetBytes(secret),
@@ -32,8 +31,7 @@ internal static class PeerTrust
             var request = new PeerTrustRequest(ownId, PeerSecrets.New());
             try
             {
-                var answer = await client.PostAsync(Path, request, FederationJson.Default.PeerTrustRequest,
-                    FederationJson.Default.PeerTrustResponse, cancel);
+                var answer = await client.PostAsync(PeeringApi.Trust, request, cancel);
                 Offers.CheckAuthorities(answer.Authorities);
                 if (IsGenuine(answer, secret, peer.Id, request.Nonce))
                     return answer.Authorities;

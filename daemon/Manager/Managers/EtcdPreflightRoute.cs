@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
@@ -10,20 +11,20 @@ namespace OverlayNet.Daemon.Managers;
 /// <summary>Lets a manager run <see cref="EtcdPreflight"/> on the worker that it is about to promote.</summary>
 internal static class EtcdPreflightRoute
 {
-    private const string Path = "/v1/peer/etcd/check", VersionHeader = "X-OverlayNet-Etcd-Version";
+    private const string VersionHeader = "X-OverlayNet-Etcd-Version";
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(45);
 
     public static void Map(IEndpointRouteBuilder app, EtcdPreflight preflight, IdentityHolder identity)
     {
         // The certificate alone decides: a node that has just joined has no registry yet to look the caller up in.
-        var route = new ApiRoute("POST", Path, Access.Anyone, "Check that this node can run an etcd member", async call =>
+        var route = NodeToNodeApi.CheckEtcd.Handle(async call =>
         {
             if (call.Context.Connection.ClientCertificate is not { } caller || CertificateSubject.Of(caller)?.Role != NodeRole.Manager)
                 throw Refuse.Forbidden(call.By, "this request requires a manager's certificate", "send it from a manager");
             var self = identity.Current.Membership;
             call.Context.Response.Headers[VersionHeader] = await preflight.RequireAsync(self.NodeName, self.HostAddress, call.Aborted);
         });
-        app.MapMethods(route.Path, [route.Method], context => RequestHandler.HandleAsync(context, route, new ApiServices(null)));
+        route.Map(app, () => new ApiServices(null));
     }
 
     /// <summary>A node that is unreachable or runs an earlier release passes: it gets a vote only once its etcd has caught up.</summary>
@@ -38,7 +39,7 @@ internal static class EtcdPreflightRoute
         };
         try
         {
-            using var answer = await http.PostAsync($"https://{HostPort.Format(node.Address, node.ApiPort)}{Path}", null, cancel);
+            using var answer = await http.PostAsync(HostPort.Of(node).ToUri(NodeToNodeApi.CheckEtcd.Target), null, cancel);
             if (answer.StatusCode == HttpStatusCode.Conflict
                 && JsonSerializer.Deserialize(await answer.Content.ReadAsByteArrayAsync(cancel), OverlayNetJson.Default.ErrorBody)
                     is { Code: EtcdProblem.Missing or EtcdProblem.TooOld or EtcdProblem.Failed } refusal)

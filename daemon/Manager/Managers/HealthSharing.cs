@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Kernel.Loops;
@@ -57,7 +58,7 @@ internal sealed class HealthSharing(Func<Snapshot> registry, string nodeId, Http
         try
         {
             using var content = JsonBody.Of(new HealthReports { Reports = reports }, OverlayNetJson.Default.HealthReports);
-            using var response = await http.PostAsync(HostPort.Of(node).ToUri("/v1/managers/health"), content, timeout.Token);
+            using var response = await http.PostAsync(HostPort.Of(node).ToUri(ManagersApi.ShareHealth.Target), content, timeout.Token);
             return response.IsSuccessStatusCode;
         }
         catch (Exception e) when (e is HttpRequestException or IOException

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Kernel.Loops;
@@ -77,7 +78,7 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
         try
         {
             using var content = JsonBody.Of(report);
-            using var response = await http.PostAsync(HostPort.Of(node).ToUri("/v1/managers/exchange"), content, timeout.Token);
+            using var response = await http.PostAsync(HostPort.Of(node).ToUri(ManagersApi.Exchange.Target), content, timeout.Token);
             if (!response.IsSuccessStatusCode)
                 return;
             var answer = JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(timeout.Token),

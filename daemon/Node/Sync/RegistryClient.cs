@@ -3,8 +3,8 @@ using System.Net;
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Telemetry;
 using OverlayNet.Kernel;
@@ -16,7 +16,7 @@ namespace OverlayNet.Daemon.Sync;
 /// <see cref="ManagerSelector"/> until one answers that can.
 /// </summary>
 /// <param name="session">Asked before anything is written in the node's name; null: nobody is.</param>
-public sealed partial class RegistryClient(HttpClient http, ManagerSelector selector, TimeProvider time, OwnSession? session = null)
+public sealed class RegistryClient(HttpClient http, ManagerSelector selector, TimeProvider time, OwnSession? session = null)
     : IRegistryWriter
 {
     // A manager may itself wait out an election before it answers.
@@ -48,67 +48,54 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
 
     /// <exception cref="RegistryException">Refused, or no manager answers (503, code <c>no-manager</c>).</exception>
     public Task<(Endpoint Endpoint, long Revision)> CreateEndpointAsync(EndpointCreateRequest request, CancellationToken cancellation) =>
-        SendAsync(HttpMethod.Post, "/v1/endpoints", request, OverlayNetJson.Default.EndpointCreateRequest, OverlayNetJson.Default.Endpoint,
-            cancellation);
+        SendAsync(EndpointsApi.Create, request, cancellation);
 
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public Task<(Endpoint Endpoint, long Revision)> UpdateEndpointAsync(string id, EndpointUpdateRequest request,
         CancellationToken cancellation) =>
-            SendAsync(HttpMethod.Patch, $"/v1/endpoints/{id}", request, OverlayNetJson.Default.EndpointUpdateRequest,
-                OverlayNetJson.Default.Endpoint, cancellation);
+            SendAsync(EndpointsApi.Update.For(id), request, cancellation);
 
     /// <summary>Stores an endpoint that this node created from its reserve.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public Task<(Endpoint Endpoint, long Revision)> CommitEndpointAsync(Endpoint endpoint, CancellationToken cancellation) =>
-        SendAsync(HttpMethod.Post, $"/v1/nodes/{endpoint.NodeId}/endpoints", endpoint, OverlayNetJson.Default.Endpoint,
-            OverlayNetJson.Default.Endpoint, cancellation);
+        SendAsync(AgentsApi.CommitEndpoint.For(endpoint.NodeId), endpoint, cancellation);
 
     /// <returns>A revision that has the change.</returns>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<long> ChangeRegistrationsAsync(string nodeId, RegistrationChanges changes, CancellationToken cancellation) =>
-        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/registrations", changes, OverlayNetJson.Default.RegistrationChanges,
-            OverlayNetJson.Default.ListString, cancellation)).Item2;
+        (await SendAsync(AgentsApi.ChangeRegistrations.For(nodeId), changes, cancellation)).Item2;
 
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<long> ChangeReserveAsync(string nodeId, ReserveRequest request, CancellationToken cancellation) =>
-        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/reserve", request, OverlayNetJson.Default.ReserveRequest,
-            OverlayNetJson.Default.ListReservation, cancellation)).Item2;
+        (await SendAsync(AgentsApi.ChangeReserve.For(nodeId), request, cancellation)).Item2;
 
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public Task<(Service Service, long Revision)> CreateServiceAsync(ServiceCreateRequest request, CancellationToken cancellation) =>
-        SendAsync(HttpMethod.Post, "/v1/services", request, OverlayNetJson.Default.ServiceCreateRequest, OverlayNetJson.Default.Service,
-            cancellation);
+        SendAsync(ServicesApi.Create, request, cancellation);
 
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public Task<(Network Network, long Revision)> CreateNetworkAsync(NetworkCreateRequest request, CancellationToken cancellation) =>
-        SendAsync(HttpMethod.Post, "/v1/networks", request, OverlayNetJson.Default.NetworkCreateRequest, OverlayNetJson.Default.Network,
-            cancellation);
+        SendAsync(NetworksApi.Create, request, cancellation);
 
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public Task<(Network Network, long Revision)> UpdateNetworkAsync(string id, NetworkUpdateRequest request,
         CancellationToken cancellation) =>
-            SendAsync(HttpMethod.Patch, $"/v1/networks/{id}", request, OverlayNetJson.Default.NetworkUpdateRequest,
-                OverlayNetJson.Default.Network, cancellation);
+            SendAsync(NetworksApi.Update.For(id), request, cancellation);
 
     /// <returns>The revision without the network; one that is gone already is fine.</returns>
     /// <inheritdoc cref="CreateEndpointAsync"/>
-    public Task<long> DeleteNetworkAsync(string id, CancellationToken cancellation) => DeleteAsync($"/v1/networks/{id}", cancellation);
+    public Task<long> DeleteNetworkAsync(string id, CancellationToken cancellation) =>
+        DeleteAsync(NetworksApi.Remove.For(id), cancellation);
 
     /// <returns>The revision without the endpoint; one that is gone already is fine.</returns>
     /// <inheritdoc cref="CreateEndpointAsync"/>
-    public Task<long> DeleteEndpointAsync(string id, CancellationToken cancellation) => DeleteAsync($"/v1/endpoints/{id}", cancellation);
+    public Task<long> DeleteEndpointAsync(string id, CancellationToken cancellation) =>
+        DeleteAsync(EndpointsApi.Remove.For(id), cancellation);
 
     /// <summary>Waits a few seconds at most until the other nodes with containers on a network have applied a revision.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
-    public async Task<PropagationReport> WaitForPropagationAsync(string networkId, long revision, CancellationToken cancellation)
-    {
-        var path = string.Create(CultureInfo.InvariantCulture, $"/v1/networks/{networkId}/propagation?revision={revision}");
-        using var response = await AskAsync(() => new HttpRequestMessage(HttpMethod.Get, path), HttpCompletionOption.ResponseContentRead,
-            cancellation);
-        await ThrowIfRefusedAsync(response, cancellation);
-        return JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(cancellation),
-            OverlayNetJson.Default.PropagationReport)!;
-    }
+    public Task<PropagationReport> WaitForPropagationAsync(string networkId, long revision, CancellationToken cancellation) =>
+        GetAsync(NetworksApi.Propagation.For(networkId).With(("revision", Names.Text(revision))), cancellation);
 
     /// <summary>Also asks for the node's session, where there is one to ask for.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
@@ -117,9 +104,8 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
         try
         {
             request = request with { Session = session?.Claim, Name = session?.Place?.Name, Address = session?.Place?.Address };
-            var answer = await HeartbeatOnStreamAsync(request, cancellation) ?? (await SendUnaskedAsync(
-                HttpMethod.Post, $"/v1/nodes/{request.NodeId}/heartbeat", request, OverlayNetJson.Default.HeartbeatRequest,
-                OverlayNetJson.Default.HeartbeatResponse, cancellation, HeartbeatTimeout)).Item1;
+            var answer = await HeartbeatOnStreamAsync(request, cancellation)
+                ?? (await SendUnaskedAsync(AgentsApi.Heartbeat.For(request.NodeId), request, cancellation, HeartbeatTimeout)).Item1;
             session?.Heard(answer);
             return answer;
         }
@@ -154,33 +140,25 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     /// <returns>What managers ask of this node at present.</returns>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<ProbeTasks> ReportHealthAsync(HealthReport report, CancellationToken cancellation) =>
-        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{report.NodeId}/health", report, OverlayNetJson.Default.HealthReport,
-            OverlayNetJson.Default.ProbeTasks, cancellation)).Item1;
+        (await SendAsync(AgentsApi.ReportHealth.For(report.NodeId), report, cancellation)).Item1;
 
     /// <summary>Waits, for as long as a manager cares to, until it asks something else than in <paramref name="after"/>.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<ProbeTasks> WaitForProbeTasksAsync(string nodeId, long after, CancellationToken cancellation)
     {
         await AdmitAsync(cancellation);
-        var path = string.Create(CultureInfo.InvariantCulture, $"/v1/nodes/{nodeId}/probes?after={after}");
-        using var response = await AskAsync(() => new HttpRequestMessage(HttpMethod.Get, path), HttpCompletionOption.ResponseContentRead,
-            cancellation);
-        await ThrowIfRefusedAsync(response, cancellation);
-        await using var stream = await response.Content.ReadAsStreamAsync(cancellation);
-        return (await JsonSerializer.DeserializeAsync(stream, OverlayNetJson.Default.ProbeTasks, cancellation))!;
+        return await GetAsync(AgentsApi.ProbeTasks.For(nodeId).With(("after", Names.Text(after))), cancellation);
     }
 
     /// <summary>Says what this node has, after the registry has been replaced.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<AssertResponse> AssertAsync(string nodeId, AssertRequest request, CancellationToken cancellation) =>
-        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/assert", request, ManagersJson.Default.AssertRequest,
-            ManagersJson.Default.AssertResponse, cancellation)).Item1;
+        (await SendAsync(AgentsApi.Assert.For(nodeId), request, cancellation)).Item1;
 
     /// <summary>A certificate of this node's present role.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<CertificateResponse> CertificateAsync(string nodeId, string csr, CancellationToken cancellation) =>
-        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/certificate", new CertificateRequestBody { Csr = csr },
-            ManagersJson.Default.CertificateRequestBody, ManagersJson.Default.CertificateResponse, cancellation)).Item1;
+        (await SendAsync(AgentsApi.Certificate.For(nodeId), new CertificateRequestBody { Csr = csr }, cancellation)).Item1;
 
     /// <summary>A place in the store, for this node as a manager.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
@@ -190,8 +168,37 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
         var isAhead = SufficientGeneration() < Known().Incarnation;
         if (!isAhead || session is { IsCopy: true })
             await AdmitAsync(cancellation);
-        return (await SendUnaskedAsync(HttpMethod.Post, "/v1/managers/store", request, ManagersJson.Default.StoreJoinRequest,
-            ManagersJson.Default.StoreJoinResponse, cancellation, StoreJoinTimeout)).Item1;
+        return (await SendUnaskedAsync(ManagersApi.JoinStore, request, cancellation, StoreJoinTimeout)).Item1;
+    }
+
+    /// <summary>Reads with quorum.</summary>
+    /// <inheritdoc cref="CreateEndpointAsync"/>
+    public Task<VipLeaseReading> ReadLeaseAsync(string set, CancellationToken cancellation) =>
+        GetAsync(VipsApi.ReadLease.For(set), cancellation);
+
+    /// <inheritdoc cref="CreateEndpointAsync"/>
+    public async Task<VipLeaseCommitted> CommitLeaseAsync(string set, VipLeaseCommit commit, CancellationToken cancellation) =>
+        (await SendAsync(VipsApi.CommitLease.For(set), commit, cancellation)).Item1;
+
+    /// <inheritdoc cref="CreateEndpointAsync"/>
+    public Task PlaceBidAsync(string set, VipBid bid, CancellationToken cancellation) => SendAsync(VipsApi.Bid.For(set), bid, cancellation);
+
+    /// <summary>Leases and bids of a node's sets; ends when the manager closes it.</summary>
+    /// <param name="after">The newest revision already seen; null: none.</param>
+    /// <inheritdoc cref="CreateEndpointAsync"/>
+    public async IAsyncEnumerable<VipLeaseEvent> WatchLeasesAsync(string nodeId, long? after,
+        [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        var watch = VipsApi.WatchLeases.With(("node", nodeId), ("after", after is { } revision ? Names.Text(revision) : null));
+        using var response = await AskAsync(() => watch.ToRequest(), HttpCompletionOption.ResponseHeadersRead, cancellation);
+        await ThrowIfRefusedAsync(response, cancellation);
+        await using var stream = await response.Content.ReadAsStreamAsync(cancellation);
+        using var reader = new StreamReader(stream);
+        while (await reader.ReadLineAsync(cancellation) is { } line)
+        {
+            if (line.Length > 0)
+                yield return JsonSerializer.Deserialize(line, OverlayNetJson.Default.VipLeaseEvent)!;
+        }
     }
 
     /// <summary>The watch stream from a revision on; ends when the manager closes it, has lost its majority, or a better one is fit
@@ -201,7 +208,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     public async IAsyncEnumerable<WatchMessage> WatchAsync(long from, long incarnation, Action heard,
         [EnumeratorCancellation] CancellationToken cancellation)
     {
-        var path = string.Create(CultureInfo.InvariantCulture, $"/v1/watch?from={from}&incarnation={incarnation}");
+        var path = ClusterApi.Watch.With(("from", Names.Text(from)), ("incarnation", Names.Text(incarnation))).Target;
         using var response = await AskAsync(
             () => new HttpRequestMessage(HttpMethod.Get, path)
             {
@@ -298,7 +305,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
         timeout.CancelAfter(HeartbeatTimeout);
         try
         {
-            using var response = await http.GetAsync(new Uri(manager, $"/v1/nodes/{selector.ClientId}"), timeout.Token);
+            using var response = await http.GetAsync(new Uri(manager, NodesApi.Show.For(NodeId).Target), timeout.Token);
             return response.IsSuccessStatusCode && Distance(response) is null && !IsBehind(response)
                 && response.Headers.TryGetValues(Protocol.ReadHeader, out var read) && read.First() == "fresh";
         }
@@ -331,40 +338,36 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
 
     private Task AdmitAsync(CancellationToken cancellation) => session?.AdmitAsync(cancellation) ?? Task.CompletedTask;
 
-    private async Task<long> DeleteAsync(string path, CancellationToken cancellation)
+    private async Task<long> DeleteAsync(ApiOperation operation, CancellationToken cancellation)
     {
         await AdmitAsync(cancellation);
-        using var response = await AskAsync(() => new HttpRequestMessage(HttpMethod.Delete, path), HttpCompletionOption.ResponseContentRead,
-            cancellation);
+        using var response = await AskAsync(() => operation.ToRequest(), HttpCompletionOption.ResponseContentRead, cancellation);
         if (response.StatusCode == HttpStatusCode.NotFound)
             return 0;
         await ThrowIfRefusedAsync(response, cancellation);
         return RevisionOf(response);
     }
 
-    private async Task<(TAnswer, long)> SendAsync<TBody, TAnswer>(
-        HttpMethod method, string path, TBody body, JsonTypeInfo<TBody> bodyType, JsonTypeInfo<TAnswer> answerType,
-        CancellationToken cancellation,
-        TimeSpan? attempt = null)
+    private async Task<TAnswer> GetAsync<TAnswer>(ApiOperation<NoBody, TAnswer> operation, CancellationToken cancellation) =>
+        (await SendUnaskedAsync(operation, null, cancellation)).Item1;
+
+    private async Task<(TAnswer, long)> SendAsync<TBody, TAnswer>(ApiOperation<TBody, TAnswer> operation, TBody body,
+        CancellationToken cancellation)
     {
         await AdmitAsync(cancellation);
-        return await SendUnaskedAsync(method, path, body, bodyType, answerType, cancellation, attempt);
+        return await SendUnaskedAsync(operation, body, cancellation);
     }
 
-    private async Task<(TAnswer, long)> SendUnaskedAsync<TBody, TAnswer>(
-        HttpMethod method, string path, TBody body, JsonTypeInfo<TBody> bodyType, JsonTypeInfo<TAnswer> answerType,
-        CancellationToken cancellation,
-        TimeSpan? attempt)
+    private async Task<(TAnswer, long)> SendUnaskedAsync<TBody, TAnswer>(ApiOperation<TBody, TAnswer> operation, TBody? body,
+        CancellationToken cancellation, TimeSpan? attempt = null)
     {
-        var json = JsonSerializer.SerializeToUtf8Bytes(body, bodyType);
-        using var response = await AskAsync(
-            () => new HttpRequestMessage(method, path) { Content = JsonBody.Of(json) },
-            HttpCompletionOption.ResponseContentRead,
-            cancellation,
-            attempt);
+        var json = body is null ? null : JsonSerializer.SerializeToUtf8Bytes(body, operation.Request!);
+        using var response = await AskAsync(() => operation.ToRequest(json is null ? null : JsonBody.Of(json)),
+            HttpCompletionOption.ResponseContentRead, cancellation, attempt);
         await ThrowIfRefusedAsync(response, cancellation);
-        await using var stream = await response.Content.ReadAsStreamAsync(cancellation);
-        var answer = await JsonSerializer.DeserializeAsync(stream, answerType, cancellation);
+        var answer = operation.Response is { } type
+            ? JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(cancellation), type)
+            : default;
         return (answer!, RevisionOf(response));
     }
 

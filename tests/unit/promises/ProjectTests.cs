@@ -24,6 +24,15 @@ public sealed class ProjectTests
         where Path.GetFileName(Path.GetDirectoryName(file)) != "Hosting" && File.ReadAllText(file).Contains("NodeAgent")
         select file);
 
+    /// <summary>Except in rules about paths, in other protocols, and in the CNI plugin, which references no other project.</summary>
+    [Fact]
+    public void Paths_of_the_API_are_written_only_in_contracts() => Assert.Equal(
+        ["ApiRoute.cs", "CniPlugin.cs", "PromisePeers.cs", "TraceExport.cs"],
+        (from folder in (string[])["daemon", "tools"]
+         from file in Directory.EnumerateFiles(Path.Combine(Tree.Root, folder), "*.cs", SearchOption.AllDirectories)
+         where !file.Contains("/Consul/") && File.ReadAllText(file).Contains("\"/v1/")
+         select Path.GetFileName(file)).Order(StringComparer.Ordinal));
+
     /// <summary>Direct and indirect ones, by their folders.</summary>
     private static IEnumerable<string> References(string project) =>
         from element in XDocument.Load(Directory.GetFiles(Path.Combine(Tree.Root, project), "*.csproj").Single()).Descendants()

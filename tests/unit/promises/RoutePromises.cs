@@ -2,11 +2,11 @@ using System.Globalization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Logging.Abstractions;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Consul;
 using OverlayNet.Daemon.Hosting;
-using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.RemoteDiagnosis;
 using OverlayNet.TestHarness.Compatibility;
 
@@ -22,7 +22,7 @@ internal static class RoutePromises
         foreach (var route in ManagerRoutes.All.Concat(NodeRoutes.For(daemon)))
         {
             list.Add($"{route.Method} {route.Path}", [
-                .. MayAsk(route.Access), route.Success.ToString(CultureInfo.InvariantCulture), route.ContentType,
+                .. MayAsk(route.Access), ((int)route.Success).ToString(CultureInfo.InvariantCulture), route.ContentType,
                 .. route.Request is { } request
                     ? ["!body", $"takes={MessagePromises.Name(request.Type, request.Options)}"]
                     : Array.Empty<string>(),

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
@@ -58,7 +59,7 @@ internal sealed class ClusterFollower(ApiClient api)
 
     private async IAsyncEnumerable<WatchMessage> MessagesAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
-        await using var lines = api.LinesAsync("/v1/cached-state", cancellation).GetAsyncEnumerator(cancellation);
+        await using var lines = api.LinesAsync(DaemonApi.CachedState, cancellation).GetAsyncEnumerator(cancellation);
         if (await StartAsync(lines) is { } hasLine)
         {
             for (; hasLine; hasLine = await lines.MoveNextAsync())
@@ -67,7 +68,7 @@ internal sealed class ClusterFollower(ApiClient api)
         }
         for (long? revision = null; ; await Task.Delay(PollPause, cancellation))
         {
-            var snapshot = await api.GetAsync("/v1/snapshot", OverlayNetJson.Default.RegistrySnapshot, cancellation);
+            var snapshot = await api.CallAsync(ClusterApi.Snapshot, cancellation);
             yield return new WatchMessage { Snapshot = snapshot.Revision == revision ? null : snapshot };
             revision = snapshot.Revision;
         }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Capture.Decode;
@@ -11,7 +12,7 @@ namespace OverlayNet.Tools.Capture.Sources;
 /// <summary>What other nodes are asked for.</summary>
 /// <param name="Query">Of <c>/v1/nodes/ID/capture</c>, without its limits.</param>
 /// <param name="Megabytes">What each node sends at most.</param>
-internal sealed record NodeRequest(string Query, int Megabytes, Func<Node, bool> IsMember)
+internal sealed record NodeRequest((string Name, string? Value)[] Query, int Megabytes, Func<Node, bool> IsMember)
 {
     public const int DefaultMegabytes = 256;
 
@@ -55,14 +56,13 @@ internal sealed class NodeSource(ApiClient api, Node node, NodeRequest request, 
     /// <summary>The node starts to capture. What it sends waits in the connection until <see cref="Run"/>.</summary>
     public async Task<bool> TryOpenAsync()
     {
-        var path = $"/v1/nodes/{Text.Escape(node.Id)}";
         var seconds = (long)Math.Max(1, Math.Ceiling((NodeRequest.MaxDuration - _running.Elapsed).TotalSeconds));
         var megabytes = Math.Max(1, request.Megabytes - _bytes / 1_000_000);
         try
         {
-            var clock = await api.GetAsync($"{path}/clock", OverlayNetJson.Default.ClockOffset, closed);
-            var input = await api.OpenAsync(
-                $"{path}/capture{request.Query}&seconds={Text.Number(seconds)}&megabytes={Text.Number(megabytes)}", closed);
+            var clock = await api.CallAsync(NodesApi.Clock.For(node.Id), closed);
+            var capture = NodesApi.Capture.For(node.Id).With(request.Query);
+            var input = await api.OpenAsync(capture.With(("seconds", Text.Number(seconds)), ("megabytes", Text.Number(megabytes))), closed);
             (_opened, Failure) = ((new NodeStream(node.Name, clock, decoder), input), null);
         }
         catch (Exception e) when (e is CommandFailure or DaemonUnreachable)

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Output;
@@ -11,7 +12,6 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet apply</c>: makes the cluster what files say.</summary>
 internal static class ApplyCommand
 {
-    private const string Path = "/v1/apply";
     private static readonly string[] Endings = [".yaml", ".yml", ".json"];
 
     public static Command Create(Shell shell)
@@ -107,7 +107,7 @@ internal static class ApplyCommand
     {
         try
         {
-            return await api.Patiently().PostAsync(Path, request, OverlayNetJson.Default.ApplyRequest, cancellation);
+            return await api.WithLongTimeout().SendAsync(ClusterApi.Apply, request, cancellation);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested && !request.DryRun)
         {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
@@ -37,8 +38,7 @@ internal static class AttachCommand
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var path = parsed.GetValue(pid) is { } id ? ProcessTable.NetnsPath(id) : PathOf(parsed.GetValue(netns)!);
-            var body = await api.PostAsync("/v1/attach", options.Request(parsed, path, parsed.GetValue(resolv)),
-                OverlayNetJson.Default.AttachRequest, cancellation);
+            var body = await api.SendAsync(DaemonApi.Attach, options.Request(parsed, path, parsed.GetValue(resolv)), cancellation);
             var output = parsed.InvocationConfiguration.Output;
             if (shell.WantsJson(parsed))
             {
@@ -81,10 +81,10 @@ internal sealed class AttachOptions
 
     public AttachOptions(Shell shell)
     {
-        _network = Objects.ReferenceOption("--network", "Network to attach to.", NetworkCommands.ListPath, shell);
+        _network = Objects.ReferenceOption("--network", "Network to attach to.", NetworksApi.List, shell);
         _network.Required = true;
         _services = Objects.ReferencesOption("--service",
-            "Add the endpoint as a backend of this service. Default: none.", ServiceCommands.ListPath, shell);
+            "Add the endpoint as a backend of this service. Default: none.", ServicesApi.List, shell);
         _name = Inputs.Text("--name", "Name of the endpoint. Default: derived from the name of the network namespace.", "NAME");
         _ip = Inputs.Address("--ip",
             "IPv4 address of the endpoint. Default: the next free address in the subnet.", System.Net.Sockets.AddressFamily.InterNetwork);

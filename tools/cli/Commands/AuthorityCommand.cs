@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Parsing;
 
@@ -19,7 +20,7 @@ internal static class AuthorityCommand
     private static CliCommand Show(Shell shell)
     {
         var command = new CliCommand("show", "Show the cluster's CA and the progress of a CA rotation.", "ca show");
-        shell.Read(command, _ => "/v1/ca/rotation", (parsed, body) => Print(parsed, body));
+        shell.Read(command, _ => ClusterApi.AuthorityRotation, (parsed, body) => Print(parsed, body));
         return command;
     }
 
@@ -34,11 +35,11 @@ internal static class AuthorityCommand
             "ca rotate --wait") { wait };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var body = await api.PostAsync("/v1/ca/rotate", cancellation);
+            var body = await api.SendAsync(ClusterApi.RotateAuthority, cancellation);
             while (parsed.GetValue(wait) && ApiClient.Parse(body, OverlayNetJson.Default.AuthorityReport).Phase != "stable")
             {
                 await Task.Delay(Look, cancellation);
-                body = await api.GetAsync("/v1/ca/rotation", cancellation);
+                body = await api.SendAsync(ClusterApi.AuthorityRotation, cancellation);
             }
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(parsed.InvocationConfiguration.Output, body);

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Bundle;
@@ -81,12 +82,12 @@ internal static class BundleCommand
     private static async Task AnswersAsync(Shell shell, ParseResult parsed, SupportBundle bundle, CancellationToken cancellation)
     {
         using var api = shell.Connect(parsed);
-        foreach (var (name, request) in new[] { ("events.ndjson", "/v1/events"), ("vips.json", "/v1/vip-explain"),
-            ("dns-table.json", "/v1/dns/table"), ("dns-upstreams.json", "/v1/dns/upstreams") })
+        foreach (var (name, request) in new (string, ApiOperation)[] { ("events.ndjson", DaemonApi.Events), ("vips.json", VipsApi.Explain),
+            ("dns-table.json", DnsApi.Table), ("dns-upstreams.json", DnsApi.Upstreams) })
         {
             try
             {
-                bundle.Add(name, System.Text.Encoding.UTF8.GetString(await api.GetAsync(request, cancellation)));
+                bundle.Add(name, System.Text.Encoding.UTF8.GetString(await api.SendAsync(request, cancellation)));
             }
             catch (Exception e) when (e is DaemonUnreachable or CommandFailure)
             {

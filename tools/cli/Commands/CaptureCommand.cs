@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Capture;
 using OverlayNet.Tools.Capture.Filters;
 using OverlayNet.Tools.Capture.Selections;
@@ -18,19 +19,19 @@ internal static class CaptureCommand
     {
         var service = Objects.ReferenceOption("--service",
             $"Capture the traffic of this service, at its service VIP, its published ports and all its backends. {NoTarget}",
-                "/v1/services", shell);
-        var endpoint = Objects.ReferenceOption("--endpoint", $"Capture the traffic of this endpoint. {NoTarget}", "/v1/endpoints", shell);
+                ServicesApi.List, shell);
+        var endpoint = Objects.ReferenceOption("--endpoint", $"Capture the traffic of this endpoint. {NoTarget}", EndpointsApi.List, shell);
         var network = Objects.ReferenceOption("--network",
-            $"Capture this network's traffic at containers, VXLAN device, uplink and underlay. {NoTarget}", "/v1/networks",
+            $"Capture this network's traffic at containers, VXLAN device, uplink and underlay. {NoTarget}", NetworksApi.List,
             shell);
         var node = Objects.ReferenceOption("--node",
-            $"Capture underlay (host network) traffic to and from this node. {NoTarget}", "/v1/nodes", shell);
+            $"Capture underlay (host network) traffic to and from this node. {NoTarget}", NodesApi.List, shell);
         var vip = Inputs.Address("--vip",
             $"Capture the traffic of this service VIP or floating VIP, including ARP, IPv6 neighbour discovery and VRRP. {NoTarget}");
         var on = Inputs.Texts("--on",
             "Capture on this node, or on 'all' nodes, and merge the packets by time. Must run on a manager. Default: the local node.",
             "NODE");
-        on.CompletionSources.Add(context => Objects.Names(context, "/v1/nodes", shell));
+        on.CompletionSources.Add(context => Objects.Names(context, NodesApi.List, shell));
         var nodeLimit = Inputs.Number("--node-limit", 1, 4096,
             "With --on, the maximum amount of captured data that each remote node sends, in megabytes. Default: 256.",
             "MB");

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -26,8 +27,7 @@ internal static class ClusterCommands
             from, name,
         };
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
-            await api.PostAsync("/v1/cluster/rename-dc", new DcRenameRequest(parsed.GetValue(name)!, parsed.GetValue(from)),
-                FederationJson.Default.DcRenameRequest, cancellation),
+            await api.SendAsync(ClusterApi.RenameDc, new DcRenameRequest(parsed.GetValue(name)!, parsed.GetValue(from)), cancellation),
             OverlayNetJson.Default.ListNode, _ => parsed.GetValue(name)!));
         return command;
     }
@@ -52,7 +52,7 @@ internal static class ClusterCommands
         command.SetAction(async (parsed, cancellation) =>
         {
             using var api = shell.Connect(parsed);
-            var body = await api.GetAsync("/v1/downgrade", cancellation);
+            var body = await api.SendAsync(DaemonApi.Downgrade, cancellation);
             var report = ApiClient.Parse(body, DowngradeJson.Default.DowngradeReport);
             var release = parsed.GetValue(to);
             if (release is not null)

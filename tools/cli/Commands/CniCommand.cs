@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Cni;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -26,10 +27,10 @@ internal static class CniCommand
 
     private static CliCommand Config(Shell shell)
     {
-        var network = Objects.ReferenceOption("--network", "Network that the containers attach to.", NetworkCommands.ListPath, shell);
+        var network = Objects.ReferenceOption("--network", "Network that the containers attach to.", NetworksApi.List, shell);
         network.Required = true;
         var service = Objects.ReferenceOption("--service",
-            "Add the containers as backends of this service. Default: none.", ServiceCommands.ListPath, shell);
+            "Add the containers as backends of this service. Default: none.", ServicesApi.List, shell);
         var name = Inputs.Text("--name",
             "Name of the CNI network, as container runtimes list it. Default: the value of --network.", "NAME");
         var portmap = new Option<bool>("--portmap")

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
@@ -54,7 +55,7 @@ internal static class ConfigCommand
             byte[] body;
             try
             {
-                body = await api.PostAsync("/v1/config/reload", cancellation);
+                body = await api.SendAsync(DaemonApi.Reload, cancellation);
             }
             catch (CommandFailure failure) when (failure.IsUnknownRoute)
             {

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Deployment;
@@ -18,9 +19,9 @@ internal static class DeploymentCommands
 
     public static CliCommand Wait(Shell shell, Option<string?> network)
     {
-        var service = Objects.Reference("SERVICE", "service", ServiceCommands.ListPath, shell);
+        var service = Objects.Reference("SERVICE", "service", ServicesApi.List, shell);
         var healthy = Inputs.Number("--healthy", 1, MaxBackends, "Number of healthy backends to wait for. Default: 1.", "COUNT");
-        var node = Objects.ReferenceOption("--node", "Count only the backends on this node. Default: all nodes.", "/v1/nodes", shell);
+        var node = Objects.ReferenceOption("--node", "Count only the backends on this node. Default: all nodes.", NodesApi.List, shell);
         var timeout = Timeout();
         var command = new CliCommand("wait",
             "Wait until a service has enough healthy backends. After the timeout, name the failing backends and exit with 1.",
@@ -34,7 +35,7 @@ internal static class DeploymentCommands
 
     public static CliCommand Rollout(Shell shell, Option<string?> network)
     {
-        var reference = Objects.Reference("SERVICE", "service", ServiceCommands.ListPath, shell);
+        var reference = Objects.Reference("SERVICE", "service", ServicesApi.List, shell);
         var program = new ProgramArgument("CMD")
         {
             Description = "Program that replaces this node's containers, and its arguments. Put -- before the program name.",
@@ -67,8 +68,8 @@ internal static class DeploymentCommands
 
     private static async Task<string> OwnNodeAsync(ApiClient api, CancellationToken cancellation)
     {
-        var id = (await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation)).NodeId;
-        var node = await api.GetAsync($"/v1/nodes/{id}", OverlayNetJson.Default.Node, cancellation);
+        var id = (await api.CallAsync(DaemonApi.Status, cancellation)).NodeId;
+        var node = await api.CallAsync(NodesApi.Show.For(id ?? ""), cancellation);
         return node.Availability != NodeAvailability.Drain ? node.Name : throw new CommandFailure(ExitCodes.Failed,
             $"node {node.Name} is drained, so none of its backends can become healthy",
             $"run 'overlaynet node activate {node.Name}' first");

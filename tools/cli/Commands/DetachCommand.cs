@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
@@ -10,7 +11,7 @@ internal static class DetachCommand
     public static Command Create(Shell shell)
     {
         var network = Objects.ReferenceOption("--network",
-            "Network to detach from. Required unless ENDPOINT is given.", NetworkCommands.ListPath, shell);
+            "Network to detach from. Required unless ENDPOINT is given.", NetworksApi.List, shell);
         var netns = AttachCommand.NamespaceOption(
             "Network namespace to detach: a name in /run/netns, or a path. Required unless ENDPOINT is given.");
         var endpoint = new Argument<string?>("ENDPOINT")
@@ -34,12 +35,12 @@ internal static class DetachCommand
         });
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            await api.PostAsync("/v1/detach", new DetachRequest
+            await api.SendAsync(DaemonApi.Detach, new DetachRequest
             {
                 Network = parsed.GetValue(network),
                 Netns = parsed.GetValue(netns) is { } given ? AttachCommand.PathOf(given) : null,
                 Endpoint = parsed.GetValue(endpoint),
-            }, OverlayNetJson.Default.DetachRequest, cancellation);
+            }, cancellation);
             parsed.InvocationConfiguration.Output.WriteLine(parsed.GetValue(endpoint) ?? parsed.GetValue(netns));
         });
         return command;

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -33,7 +34,7 @@ internal static class DnsCommands
         var command = new CliCommand("query", "Look up a name with this node's DNS server and explain the answer.", "dns query web",
             "dns query --explain _http._tcp.web --type SRV --from client") { type, from, explain, name };
         shell.Read(command,
-            parsed => "/v1/dns/query" + Text.Query(("name", parsed.GetValue(name)),
+            parsed => DnsApi.Query.With(("name", parsed.GetValue(name)),
                 ("type", parsed.GetValue(type)?.ToUpperInvariant() ?? DefaultType(parsed.GetValue(name)!)), ("from",
                     parsed.GetValue(from))), (parsed, body) =>
                     {
@@ -67,10 +68,10 @@ internal static class DnsCommands
     private static CliCommand OwnRecords(Shell shell)
     {
         var network = Objects.ReferenceOption("--network",
-            "List only the records of this network. Default: all networks.", NetworkCommands.ListPath, shell);
+            "List only the records of this network. Default: all networks.", NetworksApi.List, shell);
         var command = new CliCommand("table", "List the cluster's DNS records that this node serves.", "dns table",
             "dns table --network app --json") { network };
-        shell.Read(command, parsed => "/v1/dns/table" + Text.Query(("network", parsed.GetValue(network))), (parsed, body) =>
+        shell.Read(command, parsed => DnsApi.Table.With(("network", parsed.GetValue(network))), (parsed, body) =>
         {
             var table = new Table("NETWORK", "NAME", "TTL", "TYPE", "DATA");
             foreach (var record in ApiClient.Parse(body, OverlayNetJson.Default.ListDnsTableEntry))
@@ -84,7 +85,7 @@ internal static class DnsCommands
     {
         var command = new CliCommand("cache", "List the upstream DNS answers in this node's cache.", "dns cache",
             "dns cache --json");
-        shell.Read(command, _ => "/v1/dns/cache", (parsed, body) =>
+        shell.Read(command, _ => DnsApi.Cache, (parsed, body) =>
         {
             var table = new Table("NAME", "TYPE", "RCODE", "EXPIRES", "UPSTREAM", "HITS", "BYTES");
             foreach (var answer in ApiClient.Parse(body, OverlayNetJson.Default.ListDnsCacheEntry))
@@ -111,7 +112,7 @@ internal static class DnsCommands
             "dns flush corp.example") { domain };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            await api.PostAsync("/v1/dns/flush" + Text.Query(("domain", parsed.GetValue(domain))), cancellation);
+            await api.SendAsync(DnsApi.Flush.With(("domain", parsed.GetValue(domain))), cancellation);
             parsed.InvocationConfiguration.Output.WriteLine("DNS cache flushed.");
         });
         return command;

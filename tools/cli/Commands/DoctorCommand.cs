@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Diagnosis;
@@ -166,7 +167,7 @@ internal static class DoctorCommand
             found => found.Fix is null && Compared.Any(prefix => found.Finding.Check.StartsWith(prefix, StringComparison.Ordinal))))
         {
             using var api = shell.Connect(parsed);
-            await api.PostAsync("/v1/compare", cancellation);
+            await api.SendAsync(DaemonApi.Resync, cancellation);
             done.Add("asked the daemon to resync the kernel with the desired state");
         }
         return done;
@@ -178,7 +179,7 @@ internal static class DoctorCommand
         using var api = shell.Connect(parsed);
         try
         {
-            return await api.GetAsync("/v1/doctor", OverlayNetJson.Default.DoctorReport, cancellation);
+            return await api.CallAsync(DaemonApi.Doctor, cancellation);
         }
         catch (DaemonUnreachable failure)
         {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Deployment;
 using OverlayNet.Tools.Parsing;
 
@@ -10,7 +11,7 @@ internal static class DrainCommand
 {
     public static CliCommand Create(Shell shell, Option<string?> network)
     {
-        var references = Objects.References("ENDPOINT", "endpoint", EndpointCommands.ListPath, shell);
+        var references = Objects.References("ENDPOINT", "endpoint", EndpointsApi.List, shell);
         var detach = new Option<bool>("--detach", "-d")
         {
             Description = "Return immediately instead of waiting for open connections to end.",
@@ -36,10 +37,8 @@ internal static class DrainCommand
             // All at once: that two containers stop together must not take twice the time.
             foreach (var reference in names)
             {
-                await api.PatchAsync(
-                    Objects.PathOf(EndpointCommands.ListPath, reference, parsed, network),
-                    new EndpointUpdateRequest { State = EndpointState.Draining },
-                    OverlayNetJson.Default.EndpointUpdateRequest, cancellation);
+                await api.SendAsync(EndpointsApi.Update.For(reference, parsed, network),
+                    new EndpointUpdateRequest { State = EndpointState.Draining }, cancellation);
             }
             await Objects.FinishAsync(parsed, names,
                 reference => parsed.GetValue(detach)

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Deployment;
 using OverlayNet.Tools.Output;
@@ -10,14 +11,12 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet endpoint</c>.</summary>
 internal static class EndpointCommands
 {
-    public const string ListPath = "/v1/endpoints";
-
     public static Command Create(Shell shell) =>
         new CliCommand("endpoint",
             "Manage endpoints (containers attached to a network).", "endpoint ls --service web", "endpoint drain web1")
         {
             List(shell),
-            Objects.Inspect(shell, "endpoint", ListPath, "endpoint inspect web1", Network(shell)),
+            Objects.Inspect(shell, "endpoint", EndpointsApi.Objects, "endpoint inspect web1", Network(shell)),
             DrainCommand.Create(shell, Network(shell)),
             State(shell, "activate", EndpointState.Healthy, "Resume sending new connections to drained endpoints."),
             SetWeight(shell),
@@ -25,22 +24,22 @@ internal static class EndpointCommands
             Check(shell),
             EndpointOtelCommands.Connections(shell, Network(shell)),
             EndpointOtelCommands.Otel(shell, Network(shell)),
-            Objects.Remove(shell, "endpoint", ListPath, "Remove endpoints and their network interfaces.", "endpoint rm web1",
+            Objects.Remove(shell, "endpoint", EndpointsApi.Objects, "Remove endpoints and their network interfaces.", "endpoint rm web1",
                 Network(shell)),
         };
 
     private static Option<string?> Network(Shell shell) =>
         Objects.ReferenceOption("--network",
             "Network of the endpoint, needed only if the endpoint's name is ambiguous. Default: search all networks.",
-            NetworkCommands.ListPath, shell);
+            NetworksApi.List, shell);
 
     private static CliCommand List(Shell shell)
     {
         var network = Objects.ReferenceOption("--network",
-            "List only the endpoints of this network. Default: all networks.", NetworkCommands.ListPath, shell);
+            "List only the endpoints of this network. Default: all networks.", NetworksApi.List, shell);
         var service = Objects.ReferenceOption("--service",
-            "List only the endpoints of this service. Default: no filter.", ServiceCommands.ListPath, shell);
-        var node = Objects.ReferenceOption("--node", "List only the endpoints on this node. Default: all nodes.", "/v1/nodes", shell);
+            "List only the endpoints of this service. Default: no filter.", ServicesApi.List, shell);
+        var node = Objects.ReferenceOption("--node", "List only the endpoints on this node. Default: all nodes.", NodesApi.List, shell);
         var all = new Option<bool>("--all", "-a")
         {
             Description = "Also list the endpoints that hold each node's own address in a network.",
@@ -53,18 +52,18 @@ internal static class EndpointCommands
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var output = parsed.InvocationConfiguration.Output;
-            var query = Text.Query(("network", parsed.GetValue(network)), ("service", parsed.GetValue(service)),
-                ("node", parsed.GetValue(node)));
-            var body = await api.GetAsync(ListPath + query, cancellation);
+            var body =
+                await api.SendAsync(EndpointsApi.List.With(("network", parsed.GetValue(network)), ("service", parsed.GetValue(service)),
+                ("node", parsed.GetValue(node))), cancellation);
             if (shell.WantsJson(parsed))
             {
                 Shell.WriteJson(output, body);
                 return;
             }
-            var nodes = (await api.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation)).ToDictionary(n => n.Id);
-            var networks = (await api.GetAsync(NetworkCommands.ListPath, OverlayNetJson.Default.ListNetwork, cancellation)).ToDictionary(
+            var nodes = (await api.CallAsync(NodesApi.List, cancellation)).ToDictionary(n => n.Id);
+            var networks = (await api.CallAsync(NetworksApi.List, cancellation)).ToDictionary(
                 n => n.Id, n => n.Name);
-            var services = (await api.GetAsync(ServiceCommands.ListPath, OverlayNetJson.Default.ListService, cancellation)).ToDictionary(
+            var services = (await api.CallAsync(ServicesApi.List, cancellation)).ToDictionary(
                 s => s.Id, s => s.Name);
             var list = options.List();
             foreach (var endpoint in ApiClient.Parse(body, OverlayNetJson.Default.ListEndpoint)
@@ -85,15 +84,15 @@ internal static class EndpointCommands
 
     private static CliCommand State(Shell shell, string verb, EndpointState state, string description)
     {
-        var references = Objects.References("ENDPOINT", "endpoint", ListPath, shell);
+        var references = Objects.References("ENDPOINT", "endpoint", EndpointsApi.List, shell);
         var network = Network(shell);
         var local = LocalContainers.Option();
         var command = new CliCommand(verb, description, $"endpoint {verb} web1") { network, local, references };
         shell.Action(command, async (parsed, api, cancellation) => await Objects.EachAsync(parsed,
             await LocalContainers.ReferencesAsync(api, parsed.GetValue(references)!, parsed.GetValue(local), parsed.GetValue(network),
                 cancellation),
-            May(api, parsed, network, cancellation), reference => api.PatchAsync(Objects.PathOf(ListPath, reference, parsed, network),
-                new EndpointUpdateRequest { State = state }, OverlayNetJson.Default.EndpointUpdateRequest, cancellation)));
+            May(api, parsed, network, cancellation), reference => api.SendAsync(EndpointsApi.Update.For(reference, parsed, network),
+                new EndpointUpdateRequest { State = state }, cancellation)));
         return command;
     }
 
@@ -105,22 +104,22 @@ internal static class EndpointCommands
             if (result.Tokens is [{ Value: not ("pass" or "warn" or "fail") } token])
                 result.AddError(Inputs.Complaint($"STATUS '{token.Value}' is unknown", "use pass, warn or fail"));
         });
-        var reference = Objects.Reference("ENDPOINT", "endpoint", ListPath, shell);
+        var reference = Objects.Reference("ENDPOINT", "endpoint", EndpointsApi.List, shell);
         var note = Inputs.Text("--note", "Free-text explanation to record with the status. Default: none.", "TEXT");
         var command = new CliCommand("check", "Report the health of an endpoint on this node that has a TTL health check.",
             "endpoint check pass web1", "endpoint check fail web1 --note 'queue is full'") { note, status, reference };
-        shell.Action(command, (parsed, api, cancellation) => api.PostAsync(
-            $"{ListPath}/{Text.Escape(parsed.GetValue(reference)!)}/check", new CheckWord
+        shell.Action(command,
+            (parsed, api, cancellation) => api.SendAsync(EndpointsApi.ReportCheck.For(parsed.GetValue(reference)!), new CheckWord
             {
                 Status = parsed.GetValue(status)!,
                 Note = parsed.GetValue(note)
-            }, OverlayNetJson.Default.CheckWord, cancellation));
+            }, cancellation));
         return command;
     }
 
     private static CliCommand SetHealth(Shell shell)
     {
-        var reference = Objects.Reference("ENDPOINT", "endpoint", ListPath, shell);
+        var reference = Objects.Reference("ENDPOINT", "endpoint", EndpointsApi.List, shell);
         var network = Network(shell);
         var health = new SpecFlags(HealthOptions.For("Health check for this endpoint ('none' restores the service's check)"), update: true);
         var command = new CliCommand(
@@ -138,15 +137,14 @@ internal static class EndpointCommands
         shell.Action(command,
             (parsed, api, cancellation) =>
                 Objects.EachAsync(parsed, [parsed.GetValue(reference)!], May(api, parsed, network, cancellation), name =>
-                    api.PatchAsync(Objects.PathOf(ListPath, name, parsed, network),
-                        new EndpointUpdateRequest { Health = health.Fill(new ServiceUpdateRequest(), parsed).Health },
-                        OverlayNetJson.Default.EndpointUpdateRequest, cancellation)));
+                    api.SendAsync(EndpointsApi.Update.For(name, parsed, network),
+                        new EndpointUpdateRequest { Health = health.Fill(new ServiceUpdateRequest(), parsed).Health }, cancellation)));
         return command;
     }
 
     private static CliCommand SetWeight(Shell shell)
     {
-        var reference = Objects.Reference("ENDPOINT", "endpoint", ListPath, shell);
+        var reference = Objects.Reference("ENDPOINT", "endpoint", EndpointsApi.List, shell);
         var network = Network(shell);
         var weight = Inputs.NumberArgument("WEIGHT", 0, 65535,
             "Load-balancing weight relative to the service's other backends; 0 means no new connections.");
@@ -160,14 +158,13 @@ internal static class EndpointCommands
         shell.Action(command,
             (parsed, api, cancellation) =>
                 Objects.EachAsync(parsed, [parsed.GetValue(reference)!], May(api, parsed, network, cancellation), name =>
-                    api.PatchAsync(Objects.PathOf(ListPath, name, parsed, network),
-                        new EndpointUpdateRequest { Weight = parsed.GetValue(weight) },
-                        OverlayNetJson.Default.EndpointUpdateRequest, cancellation)));
+                    api.SendAsync(EndpointsApi.Update.For(name, parsed, network),
+                        new EndpointUpdateRequest { Weight = parsed.GetValue(weight) }, cancellation)));
         return command;
     }
 
     /// <summary>Whether there is such an endpoint, and whether this node may change it.</summary>
     public static Func<string, Task<byte[]>> May(ApiClient api, ParseResult parsed, Option<string?> network,
         CancellationToken cancellation) =>
-            reference => Objects.MayRemoveAsync(api, ListPath, reference, parsed, network, force: false, cancellation);
+            reference => Objects.MayRemoveAsync(api, EndpointsApi.Objects, reference, parsed, network, force: false, cancellation);
 }

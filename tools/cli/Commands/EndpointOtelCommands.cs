@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -14,17 +15,16 @@ internal static class EndpointOtelCommands
 {
     public static CliCommand Otel(Shell shell, Option<string?> network)
     {
-        var reference = Objects.Reference("ENDPOINT", "endpoint", EndpointCommands.ListPath, shell);
+        var reference = Objects.Reference("ENDPOINT", "endpoint", EndpointsApi.List, shell);
         var command = new CliCommand("otel", "Print the OpenTelemetry resource attributes of an endpoint as an environment variable.",
             "endpoint otel web1", "env $(overlaynet endpoint otel web1) ./server") { network, reference };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var endpoint = await api.GetAsync(Objects.PathOf(EndpointCommands.ListPath, parsed.GetValue(reference)!, parsed, network),
-                OverlayNetJson.Default.Endpoint, cancellation);
-            var on = await api.GetAsync($"{NetworkCommands.ListPath}/{endpoint.NetworkId}", OverlayNetJson.Default.Network, cancellation);
-            var node = await api.GetAsync($"/v1/nodes/{endpoint.NodeId}", OverlayNetJson.Default.Node, cancellation);
+            var endpoint = await api.CallAsync(EndpointsApi.Show.For(parsed.GetValue(reference)!, parsed, network), cancellation);
+            var on = await api.CallAsync(NetworksApi.Show.For(endpoint.NetworkId), cancellation);
+            var node = await api.CallAsync(NodesApi.Show.For(endpoint.NodeId), cancellation);
             var service = endpoint.ServiceId is { } id
-                ? await api.GetAsync($"{ServiceCommands.ListPath}/{id}", OverlayNetJson.Default.Service, cancellation)
+                ? await api.CallAsync(ServicesApi.Show.For(id), cancellation)
                 : null;
             const string variable = "OTEL_RESOURCE_ATTRIBUTES";
             var attributes = Attributes(endpoint, on, node, service);
@@ -56,15 +56,14 @@ internal static class EndpointOtelCommands
 
     public static CliCommand Connections(Shell shell, Option<string?> network)
     {
-        var reference = Objects.Reference("ENDPOINT", "endpoint", EndpointCommands.ListPath, shell);
+        var reference = Objects.Reference("ENDPOINT", "endpoint", EndpointsApi.List, shell);
         var command = new CliCommand("connections", "List a container's connections to service VIPs and the backend of each connection.",
             "endpoint connections client1") { network, reference };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var output = parsed.InvocationConfiguration.Output;
-            var path =
-                $"{EndpointCommands.ListPath}/{Text.Escape(parsed.GetValue(reference)!)}/connections{Text.Query(("network", parsed.GetValue(network)))}";
-            var body = await api.GetAsync(path, cancellation);
+            var operation = EndpointsApi.Connections.For(parsed.GetValue(reference)!).With(("network", parsed.GetValue(network)));
+            var body = await api.SendAsync(operation, cancellation);
             if (shell.WantsJson(parsed))
             {
                 Shell.WriteJson(output, body);

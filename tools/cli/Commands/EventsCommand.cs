@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -38,9 +39,9 @@ internal static class EventsCommand
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var output = parsed.InvocationConfiguration.Output;
-            var path = "/v1/events" + Text.Query(("since", parsed.GetValue(since)), ("follow", parsed.GetValue(follow) ? "true" : null),
+            var operation = DaemonApi.Events.With(("since", parsed.GetValue(since)), ("follow", parsed.GetValue(follow) ? "true" : null),
                 ("cluster", parsed.GetValue(cluster) ? "true" : null));
-            await foreach (var line in api.LinesAsync(path, cancellation))
+            await foreach (var line in api.LinesAsync(operation, cancellation))
             {
                 // JSON stays one object a line: a stream has no end to wait for.
                 output.WriteLine(shell.WantsJson(parsed) ? line : Printable.Line(Format(line)));

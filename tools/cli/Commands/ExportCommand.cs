@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Output;
@@ -11,8 +12,6 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet export</c>: the cluster as a file that <c>apply</c> takes.</summary>
 internal static class ExportCommand
 {
-    private const string Path = "/v1/export";
-
     public static Command Create(Shell shell)
     {
         var schema = new Option<bool>("--schema") { Description = "Print the JSON Schema of cluster files instead, for use in editors." };
@@ -28,7 +27,7 @@ internal static class ExportCommand
                 return ExitCodes.Ok;
             }
             using var api = shell.Connect(parsed);
-            var body = await api.GetAsync(Path, cancellation);
+            var body = await api.SendAsync(ClusterApi.Export, cancellation);
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(output, body);
             else

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Diagnosis.Readings;
@@ -34,7 +35,7 @@ internal static class FirewallCommand
             if (chosen is not null && shell.WantsJson(parsed))
                 throw new CommandFailure(ExitCodes.BadInput,
                     $"--format '{chosen}' and --json cannot be used together", "use only one of the two options");
-            var body = await api.GetAsync("/v1/firewall", cancellation);
+            var body = await api.SendAsync(DaemonApi.Firewall, cancellation);
             var needs = ApiClient.Parse(body, FirewallJson.Default.FirewallReport);
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(output, body);
@@ -53,7 +54,7 @@ internal static class FirewallCommand
 
     private static async Task<Ruleset?> ReadRulesetAsync(ApiClient api, CancellationToken cancellation)
     {
-        using var host = NodeView.HostOf((await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation)).Pid);
+        using var host = NodeView.HostOf((await api.CallAsync(DaemonApi.Status, cancellation)).Pid);
         return Ruleset.Read(host);
     }
 

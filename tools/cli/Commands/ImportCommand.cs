@@ -1,6 +1,7 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Consul;
@@ -58,7 +59,7 @@ internal static class ImportCommand
 
     public static Option<string?> NetworkOption(Shell shell) =>
         Objects.ReferenceOption("--network", "Network for the imported services. Default: a new network named lan.",
-            NetworkCommands.ListPath, shell);
+            NetworksApi.List, shell);
 
     /// <param name="beforePrinting">Runs once the import has succeeded.</param>
     public static int Write(ParseResult parsed, Action<Imported, List<Problem>> import, Action? beforePrinting = null)

@@ -2,6 +2,7 @@ using System.Collections;
 using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Import;
@@ -152,7 +153,7 @@ internal static class ImportDockerCommands
         using var api = shell.Connect(parsed);
         try
         {
-            return new ExistingCluster(await api.GetAsync("/v1/snapshot", OverlayNetJson.Default.RegistrySnapshot, cancellation));
+            return new ExistingCluster(await api.CallAsync(ClusterApi.Snapshot, cancellation));
         }
         catch (Exception e) when (e is DaemonUnreachable or CommandFailure)
         {

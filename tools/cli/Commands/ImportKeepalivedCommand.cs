@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Diagnosis.Readings;
@@ -72,7 +73,7 @@ internal static class ImportKeepalivedCommand
         try
         {
             using var api = new ApiClient(socket, StatusTimeout);
-            status = await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation);
+            status = await api.CallAsync(DaemonApi.Status, cancellation);
         }
         catch (Exception e) when (e is DaemonUnreachable or CommandFailure)
         {

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -44,7 +45,7 @@ internal static class InitCommand
                 IfNeeded = parsed.GetValue(provisioning.IfNeeded),
             };
             var body = await provisioning.SendAsync(parsed, api,
-                () => api.PostAsync("/v1/init", request, OverlayNetJson.Default.InitRequest, cancellation), cancellation);
+                () => api.SendAsync(DaemonApi.Init, request, cancellation), cancellation);
             var output = parsed.InvocationConfiguration.Output;
             var status = ApiClient.Parse(body, OverlayNetJson.Default.StatusReport);
             AddressNotice.Write(shell.WantsJson(parsed) ? TextWriter.Null : output, parsed.InvocationConfiguration.Error, status);

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -57,9 +58,9 @@ internal static class JoinCommand
             };
             // The daemon tries each configured manager in turn.
             if (request.Host is null)
-                api.Patiently();
+                api.WithLongTimeout();
             var body = await provisioning.SendAsync(parsed, api,
-                () => api.PostAsync("/v1/cluster/join", request, OverlayNetJson.Default.JoinClusterRequest, cancellation), cancellation);
+                () => api.SendAsync(DaemonApi.Join, request, cancellation), cancellation);
             var output = parsed.InvocationConfiguration.Output;
             var status = ApiClient.Parse(body, OverlayNetJson.Default.StatusReport);
             AddressNotice.Write(shell.WantsJson(parsed) ? TextWriter.Null : output, parsed.InvocationConfiguration.Error,
@@ -120,8 +121,8 @@ internal static class LeaveCommand
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             byte[] left = [];
-            await ManagerChanges.WhenReadyAsync(parsed, async () => left = await api.Patiently()
-                .PostAsync(parsed.GetValue(force) ? "/v1/leave?force=true" : "/v1/leave", cancellation), cancellation);
+            await ManagerChanges.WhenReadyAsync(parsed, async () => left = await api.WithLongTimeout()
+                .SendAsync(DaemonApi.Leave.With(("force", parsed.GetValue(force) ? "true" : null)), cancellation), cancellation);
             parsed.InvocationConfiguration.Output.WriteLine("Node left the cluster.");
             if (left.Length == 0)
                 return;

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Diagnostics;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 
@@ -45,7 +46,7 @@ internal static class ManagerChanges
     public static Task WaitForVotesAsync(ParseResult parsed, ApiClient api, IReadOnlyList<Node> nodes, CancellationToken cancellation) =>
         WhenReadyAsync(parsed, async () =>
         {
-            var report = await api.GetAsync("/v1/managers", ManagersJson.Default.ManagersReport, cancellation);
+            var report = await api.CallAsync(ManagersApi.List, cancellation);
             if (nodes.Select(node => Pending(node, report)).OfType<string>().ToList() is [_, ..] pending)
                 throw new CommandFailure(ExitCodes.Failed, string.Join("; ", pending),
                     "the promotion stands, and completes once the cause is fixed; see 'overlaynet node ls --managers'")
@@ -71,8 +72,8 @@ internal static class ManagerChanges
     {
         try
         {
-            var query = string.Join('&', references.Select(reference => $"node={Text.Escape(reference)}"));
-            return await api.GetAsync($"/v1/managers/departure?{query}", OverlayNetJson.Default.ListString, cancellation);
+            return await api.CallAsync(ManagersApi.PlanDeparture.With(references.Select(reference => ("node", (string?)reference))),
+                cancellation);
         }
         catch (CommandFailure failure) when (failure.IsUnknownRoute)
         {

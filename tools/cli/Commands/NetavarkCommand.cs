@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Cni;
 using OverlayNet.Tools.Netavark;
@@ -37,8 +38,7 @@ internal static class NetavarkCommand
                     return null;
                 try
                 {
-                    await api.PostAsync("/v1/detach", NetavarkPlugin.Detach(input, netns), OverlayNetJson.Default.DetachRequest,
-                        cancellation);
+                    await api.SendAsync(DaemonApi.Detach, NetavarkPlugin.Detach(input, netns), cancellation);
                 }
                 catch (CommandFailure e) when (e.ExitCode == ExitCodes.BadInput)
                 {
@@ -87,12 +87,12 @@ internal static class NetavarkCommand
         var json = OverlayNetJson.Default;
         try
         {
-            return ApiClient.Parse(await api.PostAsync("/v1/attach/check", wanted, json.NetworkCreateRequest, cancellation), json.Network);
+            return await api.CallAsync(DaemonApi.CheckAttach, wanted, cancellation);
         }
         catch (CommandFailure e) when (e.IsUnknownRoute)
         {
             // The daemon has not been restarted since the upgrade.
-            var network = await api.GetAsync($"/v1/networks/{Uri.EscapeDataString(wanted.Name)}", json.Network, cancellation);
+            var network = await api.CallAsync(NetworksApi.Show.For(wanted.Name), cancellation);
             return NetworkMatch.Mismatch(wanted, network) is { } error
                 ? throw new CommandFailure(ExitCodes.BadInput, error.Message, error.Remedy)
                 : network;
@@ -104,7 +104,7 @@ internal static class NetavarkCommand
         var json = OverlayNetJson.Default;
         try
         {
-            return ApiClient.Parse(await api.PostAsync("/v1/attach", request, json.AttachRequest, cancellation), json.AttachResponse);
+            return await api.CallAsync(DaemonApi.Attach, request, cancellation);
         }
         catch (CommandFailure e) when (e.Code == "unknown-field" && request.Container is { } container)
         {

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -10,15 +11,13 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet network</c>.</summary>
 internal static class NetworkCommands
 {
-    public const string ListPath = "/v1/networks";
-
     public static Command Create(Shell shell) =>
         new CliCommand("network", "Manage overlay networks.", "network create --subnet 10.10.0.0/24 app", "network ls")
         {
             Make(shell),
             List(shell),
-            Objects.Inspect(shell, "network", ListPath, "network inspect app"),
-            Objects.Remove(shell, "network", ListPath, "Remove networks that have no endpoints or services.", "network rm app"),
+            Objects.Inspect(shell, "network", NetworksApi.Objects, "network inspect app"),
+            Objects.Remove(shell, "network", NetworksApi.Objects, "Remove networks that have no endpoints or services.", "network rm app"),
             Prune(shell),
             Update(shell),
         };
@@ -28,9 +27,8 @@ internal static class NetworkCommands
         var command = Objects.Create(shell,
             new CliCommand("create", "Create an overlay network.", "network create app",
                 "network create --subnet 10.10.0.0/24 --subnet6 fd00:10::/64 app", "network create --internal --mtu 1400 backend"),
-            "Name of the network: a single DNS label, unique in the cluster.", ListPath, NetworkOptions.Set,
-            name => new NetworkCreateRequest { Name = name }, OverlayNetJson.Default.NetworkCreateRequest,
-            OverlayNetJson.Default.Network, network => network.Id);
+            "Name of the network: a single DNS label, unique in the cluster.", NetworksApi.Create, NetworkOptions.Set,
+            name => new NetworkCreateRequest { Name = name }, network => network.Id);
         command.Validators.Add(result =>
         {
             var given = command.Options.Where(option => option.Name is "--subnet" or "--subnet6")
@@ -47,9 +45,8 @@ internal static class NetworkCommands
         // Without --label: replacing the labels would cut a network off from the Docker network that they name.
         var command = Objects.Update(shell,
             new CliCommand("update", "Turn a network's encryption on or off.", "network update --encrypted app"),
-            "network", ListPath, NetworkOptions.Set.All.Where(option => option.Flag != "--label"),
-            OverlayNetJson.Default.NetworkUpdateRequest,
-            OverlayNetJson.Default.Network, network => network.Id);
+            "network", NetworksApi.List, NetworksApi.Update, NetworkOptions.Set.All.Where(option => option.Flag != "--label"), network =>
+                network.Id);
         command.Validators.Add(result =>
         {
             if (!command.Options.Any(option => result.GetResult(option) is { Implicit: false }))
@@ -65,7 +62,7 @@ internal static class NetworkCommands
             "network ls --format '{{.Name}} {{.Subnets}}'");
         options.AddTo(command);
         command.Aliases.Add("list");
-        shell.Read(command, _ => ListPath, (parsed, body) =>
+        shell.Read(command, _ => NetworksApi.List, (parsed, body) =>
         {
             var list = options.List();
             foreach (var network in ApiClient.Parse(body, OverlayNetJson.Default.ListNetwork).OrderBy(network => network.Name,
@@ -92,7 +89,7 @@ internal static class NetworkCommands
             var output = parsed.InvocationConfiguration.Output;
             if (!parsed.GetValue(force) && !Confirmed(output))
                 return;
-            var body = await api.PostAsync($"{ListPath}/prune", cancellation);
+            var body = await api.SendAsync(NetworksApi.Prune, cancellation);
             if (shell.WantsJson(parsed))
             {
                 Shell.WriteJson(output, body);

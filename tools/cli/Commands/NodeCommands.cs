@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -12,7 +13,7 @@ internal static class NodeCommands
     public static Command Create(Shell shell) => new CliCommand("node", "Manage the nodes of the cluster.", "node ls", "node drain node2")
     {
         List(shell),
-        Objects.Inspect(shell, "node", "/v1/nodes", "node inspect node1"),
+        Objects.Inspect(shell, "node", NodesApi.Objects, "node inspect node1"),
         Availability(shell, "drain", NodeAvailability.Drain,
             "Drain nodes: refuse new endpoints, send no new connections to their backends, and move their floating VIPs away."),
         Availability(shell, "pause", NodeAvailability.Pause, "Pause nodes: refuse new endpoints, but keep existing endpoints in service."),
@@ -20,28 +21,28 @@ internal static class NodeCommands
         Label(shell),
         Promote(shell),
         Demote(shell),
-        Objects.Remove(shell, "node", "/v1/nodes", "Permanently remove nodes from the cluster.", "node rm node3",
+        Objects.Remove(shell, "node", NodesApi.Objects, "Permanently remove nodes from the cluster.", "node rm node3",
             force: "Remove a node even if its daemon is running or it has endpoints. The endpoints are removed too.",
             finish: ManagerChanges.DepartAsync),
     };
 
     private static CliCommand Label(Shell shell)
     {
-        var reference = Objects.Reference("NODE", "node", "/v1/nodes", shell);
+        var reference = Objects.Reference("NODE", "node", NodesApi.List, shell);
         var add = Inputs.Labels("--label-add", $"Add a label to the node, or change a label's value. {HelpText.Unchanged}");
         var remove = Inputs.Texts("--label-rm", $"Remove the label with this key from the node. {HelpText.Unchanged}", "KEY");
         var command = new CliCommand("update",
             "Add or remove node labels.", "node update --label-add zone=a node2") { add, remove, reference };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var path = $"/v1/nodes/{Text.Escape(parsed.GetValue(reference)!)}";
-            var labels = (await api.GetAsync(path, OverlayNetJson.Default.Node, cancellation)).Labels.ToDictionary();
+            var node = parsed.GetValue(reference)!;
+            var labels = (await api.CallAsync(NodesApi.Show.For(node), cancellation)).Labels.ToDictionary();
             if (parsed.GetValue(remove)?.FirstOrDefault(key => !labels.Remove(key)) is { } unknown)
                 throw new CommandFailure(ExitCodes.BadInput, $"--label-rm '{unknown}': the node has no such label",
                     "list the node's labels with 'overlaynet node inspect'");
             foreach (var (key, value) in Inputs.LabelsOf(parsed.GetValue(add)) ?? [])
                 labels[key] = value;
-            var body = await api.PatchAsync(path, new() { Labels = labels }, OverlayNetJson.Default.NodeUpdateRequest, cancellation);
+            var body = await api.SendAsync(NodesApi.Update.For(node), new() { Labels = labels }, cancellation);
             shell.WriteId(parsed, body, OverlayNetJson.Default.Node, node => node.Name);
         });
         return command;
@@ -63,7 +64,7 @@ internal static class NodeCommands
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var output = parsed.InvocationConfiguration.Output;
-            var nodes = await api.GetAsync("/v1/nodes", cancellation);
+            var nodes = await api.SendAsync(NodesApi.List, cancellation);
             var list = ApiClient.Parse(nodes, OverlayNetJson.Default.ListNode);
             if (options.IsForScripts(parsed) && !shell.WantsJson(parsed))
             {
@@ -74,7 +75,7 @@ internal static class NodeCommands
             try
             {
                 if (parsed.GetValue(only) || (!shell.WantsJson(parsed) && list.Any(node => node.Role == NodeRole.Manager)))
-                    managers = await api.GetAsync("/v1/managers", cancellation);
+                    managers = await api.SendAsync(ManagersApi.List, cancellation);
             }
             catch (CommandFailure) when (!parsed.GetValue(only))
             {
@@ -124,7 +125,7 @@ internal static class NodeCommands
 
     private static CliCommand Promote(Shell shell)
     {
-        var references = Objects.References("NODE", "node", "/v1/nodes", shell);
+        var references = Objects.References("NODE", "node", NodesApi.List, shell);
         var wait = new Option<bool>("--wait")
         {
             Description = "Wait up to 2 minutes until the new managers hold the cluster state and vote.",
@@ -135,8 +136,7 @@ internal static class NodeCommands
         {
             List<Node> promoted = [];
             await Objects.EachAsync(parsed, parsed.GetValue(references)!, reference => CheckPromotionAsync(api, reference, cancellation),
-                async reference => promoted.Add(ApiClient.Parse(
-                    await api.PostAsync($"/v1/nodes/{Text.Escape(reference)}/promote", cancellation), OverlayNetJson.Default.Node)));
+                async reference => promoted.Add(await api.CallAsync(NodesApi.Promote.For(reference), cancellation)));
             if (parsed.GetValue(wait))
                 await ManagerChanges.WaitForVotesAsync(parsed, api, promoted, cancellation);
         });
@@ -145,7 +145,7 @@ internal static class NodeCommands
 
     private static CliCommand Demote(Shell shell)
     {
-        var references = Objects.References("NODE", "node", "/v1/nodes", shell);
+        var references = Objects.References("NODE", "node", NodesApi.List, shell);
         var command = new CliCommand("demote",
             "Demote managers to workers, once the remaining managers hold the cluster state and have a quorum.", "node demote node2")
         {
@@ -153,7 +153,7 @@ internal static class NodeCommands
         };
         shell.Action(command, async (parsed, api, cancellation) => await ManagerChanges.DepartAsync(parsed, api,
             await Objects.LookAtAllAsync(parsed, parsed.GetValue(references)!, Look(api, cancellation)),
-            reference => api.PostAsync($"/v1/nodes/{Text.Escape(reference)}/demote", cancellation), cancellation));
+            reference => api.SendAsync(NodesApi.Demote.For(reference), cancellation), cancellation));
         return command;
     }
 
@@ -162,7 +162,7 @@ internal static class NodeCommands
     {
         try
         {
-            return await api.GetAsync($"/v1/nodes/{Text.Escape(reference)}/promotion", cancellation);
+            return await api.SendAsync(NodesApi.CheckPromotion.For(reference), cancellation);
         }
         catch (CommandFailure failure) when (failure.IsUnknownRoute)
         {
@@ -172,15 +172,14 @@ internal static class NodeCommands
 
     private static CliCommand Availability(Shell shell, string verb, NodeAvailability availability, string description)
     {
-        var references = Objects.References("NODE", "node", "/v1/nodes", shell);
+        var references = Objects.References("NODE", "node", NodesApi.List, shell);
         var command = new CliCommand(verb, description, $"node {verb} node2") { references };
         shell.Action(command,
             (parsed, api, cancellation) => Objects.EachAsync(parsed, parsed.GetValue(references)!, Look(api, cancellation), reference =>
-                api.PatchAsync($"/v1/nodes/{Text.Escape(reference)}", new NodeUpdateRequest { Availability = availability },
-                    OverlayNetJson.Default.NodeUpdateRequest, cancellation)));
+                api.SendAsync(NodesApi.Update.For(reference), new NodeUpdateRequest { Availability = availability }, cancellation)));
         return command;
     }
 
     private static Func<string, Task<byte[]>> Look(ApiClient api, CancellationToken cancellation) =>
-        reference => api.GetAsync($"/v1/nodes/{Text.Escape(reference)}", cancellation);
+        reference => api.SendAsync(NodesApi.Show.For(reference), cancellation);
 }

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.CommandLine.Completions;
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -15,44 +15,44 @@ internal static class Objects
     // Somebody waits at a prompt: no suggestions are better than late ones.
     private static readonly TimeSpan CompletionTimeout = TimeSpan.FromMilliseconds(500);
 
-    public static Argument<string> Reference(string name, string noun, string listPath, Shell shell)
+    public static Argument<string> Reference(string name, string noun, ApiOperation list, Shell shell)
     {
         var argument = new Argument<string>(name) { Description = $"Name, ID or ID prefix of the {noun}." };
-        argument.CompletionSources.Add(context => Names(context, listPath, shell));
+        argument.CompletionSources.Add(context => Names(context, list, shell));
         return argument;
     }
 
-    public static Argument<string[]> References(string name, string noun, string listPath, Shell shell)
+    public static Argument<string[]> References(string name, string noun, ApiOperation list, Shell shell)
     {
         var argument = new Argument<string[]>(name)
         {
             Description = $"Names, IDs or ID prefixes of one or more {noun}s.",
             Arity = ArgumentArity.OneOrMore,
         };
-        argument.CompletionSources.Add(context => Names(context, listPath, shell));
+        argument.CompletionSources.Add(context => Names(context, list, shell));
         return argument;
     }
 
-    public static Option<string?> ReferenceOption(string option, string description, string listPath, Shell shell)
+    public static Option<string?> ReferenceOption(string option, string description, ApiOperation list, Shell shell)
     {
         var result = Inputs.Text(option, description, "NAME|ID");
-        result.CompletionSources.Add(context => Names(context, listPath, shell));
+        result.CompletionSources.Add(context => Names(context, list, shell));
         return result;
     }
 
     /// <summary>The same for an option that may be given several times.</summary>
-    public static Option<string[]> ReferencesOption(string option, string description, string listPath, Shell shell)
+    public static Option<string[]> ReferencesOption(string option, string description, ApiOperation list, Shell shell)
     {
         var result = Inputs.Texts(option, description, "NAME|ID");
-        result.CompletionSources.Add(context => Names(context, listPath, shell));
+        result.CompletionSources.Add(context => Names(context, list, shell));
         return result;
     }
 
     /// <summary>Makes a command create an object from a name and declared options.</summary>
     /// <param name="request">A request with only the name.</param>
     /// <param name="then">Runs after the object's id is printed.</param>
-    public static CliCommand Create<T, TRequest>(Shell shell, CliCommand command, string nameHelp, string path, OptionSet<T> options,
-        Func<string, TRequest> request, JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type, Func<T, string> id,
+    public static CliCommand Create<T, TRequest>(Shell shell, CliCommand command, string nameHelp, ApiOperation<TRequest, T> create,
+        OptionSet<T> options, Func<string, TRequest> request, Func<T, string> id,
         Func<ParseResult, ApiClient, T, CancellationToken, Task>? then = null)
         where T : class where TRequest : class
     {
@@ -63,20 +63,20 @@ internal static class Objects
         command.Creates = (flags, Read);
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var body = await api.PostAsync(path, Read(parsed), requestType, cancellation);
-            shell.WriteId(parsed, body, type, id);
-            await (then?.Invoke(parsed, api, ApiClient.Parse(body, type), cancellation) ?? Task.CompletedTask);
+            var body = await api.SendAsync(create, Read(parsed), cancellation);
+            shell.WriteId(parsed, body, create.Response!, id);
+            await (then?.Invoke(parsed, api, ApiClient.Parse(body, create.Response!), cancellation) ?? Task.CompletedTask);
         });
         return command;
     }
 
     /// <summary>Makes a command update an object with declared options.</summary>
-    public static CliCommand Update<T, TRequest>(Shell shell, CliCommand command, string noun, string path, IEnumerable<SpecOption> options,
-        JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type, Func<T, string> id, Option<string?>? network = null,
+    public static CliCommand Update<T, TRequest>(Shell shell, CliCommand command, string noun, ApiOperation list,
+        ApiOperation<TRequest, T> update, IEnumerable<SpecOption> options, Func<T, string> id, Option<string?>? network = null,
         Func<TRequest, T, string?>? warning = null, Func<ParseResult, ApiClient, T, CancellationToken, Task>? then = null)
         where TRequest : class, new()
     {
-        var reference = Reference(noun.Split(' ')[^1].ToUpperInvariant(), noun, path, shell);
+        var reference = Reference(noun.Split(' ')[^1].ToUpperInvariant(), noun, list, shell);
         if (network is not null)
             command.Options.Add(network);
         var flags = Flags(shell, command, options, update: true);
@@ -84,11 +84,11 @@ internal static class Objects
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var request = flags.Fill(new TRequest(), parsed);
-            var body = await api.PatchAsync(PathOf(path, parsed.GetValue(reference)!, parsed, network), request, requestType, cancellation);
-            shell.WriteId(parsed, body, type, id);
-            if (warning?.Invoke(request, ApiClient.Parse(body, type)) is { } text)
+            var body = await api.SendAsync(update.For(parsed.GetValue(reference)!, parsed, network), request, cancellation);
+            shell.WriteId(parsed, body, update.Response!, id);
+            if (warning?.Invoke(request, ApiClient.Parse(body, update.Response!)) is { } text)
                 await parsed.InvocationConfiguration.Error.WriteLineAsync($"overlaynet: warning: {text}");
-            await (then?.Invoke(parsed, api, ApiClient.Parse(body, type), cancellation) ?? Task.CompletedTask);
+            await (then?.Invoke(parsed, api, ApiClient.Parse(body, update.Response!), cancellation) ?? Task.CompletedTask);
         });
         return command;
     }
@@ -96,15 +96,15 @@ internal static class Objects
     private static SpecFlags Flags(Shell shell, Command command, IEnumerable<SpecOption> options, bool update)
     {
         var flags = new SpecFlags(options, update, (option, help) => ReferenceOption(
-            option.Flag, help, option.Type == OptionType.NetworkName ? NetworkCommands.ListPath : ServiceCommands.ListPath, shell));
+            option.Flag, help, option.Type == OptionType.NetworkName ? NetworksApi.List : ServicesApi.List, shell));
         flags.AddTo(command);
         return flags;
     }
 
     /// <summary>Prints the objects as a JSON array, as Docker's inspect does.</summary>
-    public static CliCommand Inspect(Shell shell, string noun, string path, string example, Option<string?>? network = null)
+    public static CliCommand Inspect(Shell shell, string noun, ObjectOperations routes, string example, Option<string?>? network = null)
     {
-        var references = References(noun.ToUpperInvariant(), noun, path, shell);
+        var references = References(noun.ToUpperInvariant(), noun, routes.List, shell);
         var command = new CliCommand("inspect", $"Show the details of one or more {noun}s as JSON.", example) { references };
         if (network is not null)
             command.Options.Add(network);
@@ -112,7 +112,7 @@ internal static class Objects
         {
             var objects = new List<byte[]>();
             foreach (var reference in parsed.GetValue(references)!)
-                objects.Add(await api.GetAsync(PathOf(path, reference, parsed, network), cancellation));
+                objects.Add(await api.SendAsync(routes.Show.For(reference, parsed, network), cancellation));
             Shell.WriteJson(parsed.InvocationConfiguration.Output, Array(objects));
         });
         return command;
@@ -120,12 +120,12 @@ internal static class Objects
 
     /// <param name="force">What <c>--force</c> does; null: there is no such flag.</param>
     /// <param name="finish">Takes the place of <see cref="FinishAsync"/>.</param>
-    public static CliCommand Remove(Shell shell, string noun, string path, string description, string example,
+    public static CliCommand Remove(Shell shell, string noun, ObjectOperations routes, string description, string example,
         Option<string?>? network = null, string? force = null,
         Func<ParseResult, ApiClient, IReadOnlyList<string>, Func<string, Task>, CancellationToken, Task>? finish = null)
     {
         var forced = new Option<bool>("--force", "-f") { Description = force };
-        var references = References(noun.Split(' ')[^1].ToUpperInvariant(), noun, path, shell);
+        var references = References(noun.Split(' ')[^1].ToUpperInvariant(), noun, routes.List, shell);
         var command = new CliCommand("rm", description, example) { references };
         command.Aliases.Add("remove");
         if (network is not null)
@@ -136,8 +136,8 @@ internal static class Objects
         {
             var isForced = force is not null && parsed.GetValue(forced);
             var distinct = await LookAtAllAsync(parsed, parsed.GetValue(references)!,
-                reference => MayRemoveAsync(api, path, reference, parsed, network, isForced, cancellation));
-            Task RemoveAsync(string reference) => api.DeleteAsync(PathOf(path, reference, parsed, network, isForced), cancellation);
+                reference => MayRemoveAsync(api, routes, reference, parsed, network, isForced, cancellation));
+            Task RemoveAsync(string reference) => api.SendAsync(routes.Remove.For(reference, parsed, network, isForced), cancellation);
             await (finish?.Invoke(parsed, api, distinct, RemoveAsync, cancellation) ?? FinishAsync(parsed, distinct, RemoveAsync));
         });
         return command;
@@ -205,25 +205,24 @@ internal static class Objects
     /// <summary>Asks what would speak against an object's removal, or against a change of an endpoint by this node.</summary>
     /// <returns>The object.</returns>
     public static async Task<byte[]> MayRemoveAsync(
-        ApiClient api, string path, string reference, ParseResult parsed, Option<string?>? network, bool force,
+        ApiClient api, ObjectOperations routes, string reference, ParseResult parsed, Option<string?>? network, bool force,
         CancellationToken cancellation)
     {
         try
         {
-            return await api.GetAsync(PathOf($"{path}/{Text.Escape(reference)}/removal", parsed, network, force), cancellation);
+            return await api.SendAsync(routes.CheckRemoval.For(reference, parsed, network, force), cancellation);
         }
         catch (CommandFailure failure) when (failure.IsUnknownRoute)
         {
             // A daemon of an older release: whether there is such an object is all that can be asked.
-            return await api.GetAsync(PathOf(path, reference, parsed, network), cancellation);
+            return await api.SendAsync(routes.Show.For(reference, parsed, network), cancellation);
         }
     }
 
-    public static string PathOf(string path, string reference, ParseResult parsed, Option<string?>? network, bool force = false) =>
-        PathOf($"{path}/{Text.Escape(reference)}", parsed, network, force);
-
-    private static string PathOf(string path, ParseResult parsed, Option<string?>? network, bool force) =>
-        path + Text.Query(("network", network is null ? null : parsed.GetValue(network)), ("force", force ? "true" : null));
+    /// <summary>The operation on one object, within the network that an option names.</summary>
+    public static T For<T>(this T operation, string reference, ParseResult parsed, Option<string?>? network, bool force = false)
+        where T : ApiOperation =>
+        operation.For(reference).With(("network", network is null ? null : parsed.GetValue(network)), ("force", force ? "true" : null));
 
     private static byte[] Array(List<byte[]> objects)
     {
@@ -239,7 +238,7 @@ internal static class Objects
         return buffer.ToArray();
     }
 
-    public static IEnumerable<CompletionItem> Names(CompletionContext context, string listPath, Shell shell)
+    public static IEnumerable<CompletionItem> Names(CompletionContext context, ApiOperation list, Shell shell)
     {
         try
         {
@@ -247,8 +246,8 @@ internal static class Objects
             if (shell.Host.RemoteIn(context.ParseResult) is not null)
                 return [];
             using var api = new ApiClient(context.ParseResult.GetValue(shell.Socket)!, CompletionTimeout);
-            using var list = JsonDocument.Parse(api.GetAsync(listPath, CancellationToken.None).GetAwaiter().GetResult());
-            return [.. list.RootElement.EnumerateArray().Select(item => new CompletionItem(item.GetProperty("name").GetString()!))];
+            using var objects = JsonDocument.Parse(api.SendAsync(list, CancellationToken.None).GetAwaiter().GetResult());
+            return [.. objects.RootElement.EnumerateArray().Select(item => new CompletionItem(item.GetProperty("name").GetString()!))];
         }
         catch (Exception e) when (e is CommandFailure or DaemonUnreachable or JsonException or InvalidOperationException
             or KeyNotFoundException)

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -9,8 +10,6 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet peer</c>, and the verbs of <c>service</c> that are about peers.</summary>
 internal static class PeerCommands
 {
-    private const string Path = DataCentres.PeersPath;
-
     public static Command Create(Shell shell) => new CliCommand("peer", "Manage peering with clusters in other data centres.", "peer ls")
     {
         new CliCommand("token",
@@ -24,7 +23,7 @@ internal static class PeerCommands
 
     public static CliCommand Export(Shell shell, Option<string?> network)
     {
-        var reference = Objects.Reference("SERVICE", "service", ServiceCommands.ListPath, shell);
+        var reference = Objects.Reference("SERVICE", "service", ServicesApi.List, shell);
         var to = new Option<string>("--to")
         {
             Description = "Comma-separated list of all peer clusters that may use the service; '' stops exporting the service.",
@@ -34,8 +33,8 @@ internal static class PeerCommands
         var command = new CliCommand("export",
             "Export a service to peer clusters.", "service export --to east web") { network, to, reference };
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
-            await api.PatchAsync(Objects.PathOf(ServiceCommands.ListPath, parsed.GetValue(reference)!, parsed, network),
-                new ServiceUpdateRequest { Export = parsed.GetValue(to) }, OverlayNetJson.Default.ServiceUpdateRequest, cancellation),
+            await api.SendAsync(ServicesApi.Update.For(parsed.GetValue(reference)!, parsed, network),
+                new ServiceUpdateRequest { Export = parsed.GetValue(to) }, cancellation),
             OverlayNetJson.Default.Service, service => service.Id));
         return command;
     }
@@ -48,7 +47,7 @@ internal static class PeerCommands
         };
         var network = Objects.ReferenceOption("--network",
             "Local network to create the service in. Default: the network with the same name as in the peer cluster.",
-            NetworkCommands.ListPath, shell);
+            NetworksApi.List, shell);
         var name = Inputs.Text("--name", "Local name of the imported service. Default: SERVICE-PEER, such as web-west.", "NAME");
         var command = new CliCommand("import",
             "Import a peer cluster's service and give it a local service VIP.", "service import --network app west:app/web")
@@ -67,7 +66,7 @@ internal static class PeerCommands
                 Network = parsed.GetValue(network) ?? theirs,
                 Import = import,
             };
-            var body = await api.PostAsync(ServiceCommands.ListPath, request, OverlayNetJson.Default.ServiceCreateRequest, cancellation);
+            var body = await api.SendAsync(ServicesApi.Create, request, cancellation);
             shell.WriteId(parsed, body, OverlayNetJson.Default.Service, made => made.Id);
         });
         return command;
@@ -94,9 +93,8 @@ internal static class PeerCommands
                 "Create a peering token that one cluster can use once, within ten minutes.",
                 "peer token create --name east") { name, allow, renew, quiet };
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
-            await api.PostAsync($"{Path}/tokens",
-                new PeerTokenRequest(parsed.GetValue(name)!, parsed.GetValue(allow)?.ToLowerInvariant(), parsed.GetValue(renew)),
-                FederationJson.Default.PeerTokenRequest, cancellation),
+            await api.SendAsync(PeeringApi.CreateToken, new PeerTokenRequest(parsed.GetValue(name)!,
+                parsed.GetValue(allow)?.ToLowerInvariant(), parsed.GetValue(renew)), cancellation),
             FederationJson.Default.PeerToken, token => parsed.GetValue(quiet) ? token.Token
                 : "Run this on a manager of the other cluster within ten minutes. " + (parsed.GetValue(renew)
                     ? "The last word is the name that the other cluster uses for this cluster:\n\n" +
@@ -130,27 +128,26 @@ internal static class PeerCommands
                 result.AddError(Inputs.Complaint("no setting to change is given", "give --address, --allow or --token"));
         });
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
-            await api.PatchAsync($"{Path}/peers/{Text.Escape(parsed.GetValue(name)!)}",
+            await api.SendAsync(PeeringApi.Update.For(parsed.GetValue(name)!),
                 new PeerUpdateRequest(parsed.GetValue(addresses) switch { null or [] => null, [""] => [], var given => given },
-                    parsed.GetValue(allow)?.ToLowerInvariant(), parsed.GetValue(token)),
-                FederationJson.Default.PeerUpdateRequest, cancellation),
+                    parsed.GetValue(allow)?.ToLowerInvariant(), parsed.GetValue(token)), cancellation),
             OverlayNetJson.Default.Peer, peer => peer.Name));
         return command;
     }
 
     private static CliCommand RevokeToken(Shell shell) => Removal(shell, "revoke",
-        "Revoke an unused peering token.", "peer token revoke east", "tokens");
+        "Revoke an unused peering token.", "peer token revoke east", PeeringApi.RevokeToken);
 
     private static CliCommand Remove(Shell shell) => Removal(shell, "rm",
-        "Remove a peer cluster and stop all traffic to and from it.", "peer rm west", "peers");
+        "Remove a peer cluster and stop all traffic to and from it.", "peer rm west", PeeringApi.Remove);
 
-    private static CliCommand Removal(Shell shell, string verb, string description, string example, string kind)
+    private static CliCommand Removal(Shell shell, string verb, string description, string example, ApiOperation remove)
     {
         var name = new Argument<string>("NAME") { Description = "Name of the peer cluster." };
         var command = new CliCommand(verb, description, example) { name };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            await api.DeleteAsync($"{Path}/{kind}/{Text.Escape(parsed.GetValue(name)!)}", cancellation);
+            await api.SendAsync(remove.For(parsed.GetValue(name)!), cancellation);
             parsed.InvocationConfiguration.Output.WriteLine(parsed.GetValue(name));
         });
         return command;
@@ -166,9 +163,8 @@ internal static class PeerCommands
                 "Peer with another cluster, using a token created in that cluster.",
                 "peer add --name west ONPEER-1-... 192.0.2.1") { name, allow, token, host };
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
-            await api.PostAsync($"{Path}/peers",
-                new PeerAddRequest(parsed.GetValue(name)!, parsed.GetValue(token)!, parsed.GetValue(host)!, Allowed(parsed, allow)),
-                FederationJson.Default.PeerAddRequest, cancellation),
+            await api.SendAsync(PeeringApi.Add, new PeerAddRequest(parsed.GetValue(name)!, parsed.GetValue(token)!, parsed.GetValue(host)!,
+                Allowed(parsed, allow)), cancellation),
             OverlayNetJson.Default.Peer, peer => peer.Name));
         return command;
     }
@@ -178,7 +174,7 @@ internal static class PeerCommands
         var command = new CliCommand("ls",
             "List peer clusters, their reachability and the services they export.", "peer ls")
         { Aliases = { "list" } };
-        shell.Read(command, _ => Path, (parsed, body) =>
+        shell.Read(command, _ => PeeringApi.List, (parsed, body) =>
         {
             var table = new Table("NAME", "MANAGERS", "WAYS", "ALLOWED", "OFFERS", "TROUBLE");
             foreach (var peer in ApiClient.Parse(body, FederationJson.Default.ListPeerReport))

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Diagnostics;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -39,7 +40,7 @@ internal sealed class ProvisioningFlags(string awaited)
         {
             try
             {
-                var body = await api.GetAsync("/v1/status", cancellation);
+                var body = await api.SendAsync(DaemonApi.Status, cancellation);
                 var status = ApiClient.Parse(body, OverlayNetJson.Default.StatusReport);
                 wasOutside |= status.ClusterId is null;
                 if (!wasOutside || status.ClusterId is null)

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -21,8 +22,8 @@ internal static class RecoveryCommands
             "Back up the cluster state to a file and verify the backup. Works even without a quorum of managers.",
             "backup", "backup --output /root/registry.backup") { file };
         shell.Action(command, async (parsed, api, cancellation) =>
-            Print(shell, parsed, await api.Patiently().PostAsync(
-                $"/v1/backup{Text.Query(("file", parsed.GetValue(file) is { } path ? PathForDaemon(path) : null))}", cancellation)));
+            Print(shell, parsed, await api.WithLongTimeout()
+                .SendAsync(DaemonApi.Backup.With(("file", parsed.GetValue(file) is { } path ? PathForDaemon(path) : null)), cancellation)));
         return command;
     }
 
@@ -46,14 +47,14 @@ internal static class RecoveryCommands
             file, force, dryRun, address, name,
         };
         shell.Action(command, async (parsed, api, cancellation) =>
-            Print(shell, parsed, await api.Patiently().PostAsync("/v1/restore", new RestoreRequest
+            Print(shell, parsed, await api.WithLongTimeout().SendAsync(DaemonApi.Restore, new RestoreRequest
             {
                 File = PathForDaemon(parsed.GetValue(file)!),
                 Force = parsed.GetValue(force),
                 DryRun = parsed.GetValue(dryRun),
                 Address = parsed.GetValue(address) is { } given ? IPAddress.Parse(given) : null,
                 NodeName = parsed.GetValue(name),
-            }, ManagersJson.Default.RestoreRequest, cancellation), parsed.GetValue(dryRun)));
+            }, cancellation), parsed.GetValue(dryRun)));
         return command;
     }
 
@@ -69,8 +70,8 @@ internal static class RecoveryCommands
             "Rebuild the cluster from this manager after a majority of the managers is permanently lost.",
             "recover", "recover --destroyed node2 node3") { destroyed };
         shell.Action(command, async (parsed, api, cancellation) =>
-            Print(shell, parsed, await api.Patiently().PostAsync("/v1/recover",
-                new RecoverRequest { Destroyed = parsed.GetValue(destroyed) ?? [] }, ManagersJson.Default.RecoverRequest, cancellation)));
+            Print(shell, parsed, await api.WithLongTimeout()
+                .SendAsync(DaemonApi.Recover, new RecoverRequest { Destroyed = parsed.GetValue(destroyed) ?? [] }, cancellation)));
         return command;
     }
 

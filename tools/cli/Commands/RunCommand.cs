@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
@@ -32,10 +33,8 @@ internal static class RunCommand
             ScratchNamespace.SweepStale();
             using var scratch = ScratchNamespace.Create();
             using var api = shell.Connect(parsed);
-            var attached = ApiClient.Parse(
-                await api.PostAsync("/v1/attach", options.Request(parsed, scratch.Path, writeResolvConf: true),
-                    OverlayNetJson.Default.AttachRequest, cancellation),
-                OverlayNetJson.Default.AttachResponse);
+            var attached =
+                await api.CallAsync(DaemonApi.Attach, options.Request(parsed, scratch.Path, writeResolvConf: true), cancellation);
             try
             {
                 // 'ip netns exec' also mounts the namespace's resolv.conf, and becomes the command: its pid is the command's.
@@ -54,8 +53,7 @@ internal static class RunCommand
     {
         try
         {
-            await api.PostAsync("/v1/detach", new DetachRequest { Endpoint = endpoint }, OverlayNetJson.Default.DetachRequest,
-                CancellationToken.None);
+            await api.SendAsync(DaemonApi.Detach, new DetachRequest { Endpoint = endpoint }, CancellationToken.None);
         }
         catch (Exception e) when (e is CommandFailure or DaemonUnreachable)
         {

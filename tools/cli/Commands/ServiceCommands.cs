@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -9,8 +10,6 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet service</c>.</summary>
 internal static class ServiceCommands
 {
-    public const string ListPath = "/v1/services";
-
     public static Command Create(Shell shell) => new CliCommand("service",
         "Manage services: DNS names and virtual IPs that load-balance across backends.",
         "service create --network app --port 80 web", "service backends web")
@@ -18,8 +17,8 @@ internal static class ServiceCommands
         Make(shell),
         Update(shell),
         List(shell),
-        Objects.Inspect(shell, "service", ListPath, "service inspect web", Network(shell)),
-        Objects.Remove(shell, "service", ListPath, "Remove services.", "service rm web", Network(shell),
+        Objects.Inspect(shell, "service", ServicesApi.Objects, "service inspect web", Network(shell)),
+        Objects.Remove(shell, "service", ServicesApi.Objects, "Remove services.", "service rm web", Network(shell),
             force: "Remove a service even if it has endpoints. The endpoints stay attached to the network."),
         Backends(shell),
         DeploymentCommands.Wait(shell, Network(shell)),
@@ -45,7 +44,7 @@ internal static class ServiceCommands
             "service gc --dry-run", "service gc --after 10m web") { network, after, dry, service };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var body = await api.PostAsync("/v1/services/gc" + Text.Query(
+            var body = await api.SendAsync(ServicesApi.CollectGarbage.With(
                 ("service", parsed.GetValue(service)), ("network", parsed.GetValue(network)), ("after",
                     after.ValueIn(parsed) is { } time
                         ? Text.Number((long)time.TotalSeconds)
@@ -64,28 +63,26 @@ internal static class ServiceCommands
     private static Option<string?> Network(Shell shell) =>
         Objects.ReferenceOption("--network",
             "Network of the service, needed only if the service's name is ambiguous. Default: search all networks.",
-            NetworkCommands.ListPath, shell);
+            NetworksApi.List, shell);
 
     private static CliCommand Make(Shell shell) => Objects.Create(shell,
         new CliCommand("create", "Create a service.",
             "service create --network app --port 80 --health http:/healthz web",
             "service create --network app --port 8080:80/tcp --port dns=53/udp --alias www web",
             "service create --network app --endpoint-mode dnsrr db", "service create --network app --backend 192.0.2.31:5432 sql"),
-        "Name of the service: a single DNS label, unique in its network.", ListPath, ServiceOptions.Set,
-        name => new ServiceCreateRequest { Name = name, Network = "" }, OverlayNetJson.Default.ServiceCreateRequest,
-        OverlayNetJson.Default.Service, service => service.Id);
+        "Name of the service: a single DNS label, unique in its network.", ServicesApi.Create, ServiceOptions.Set,
+        name => new ServiceCreateRequest { Name = name, Network = "" }, service => service.Id);
 
     private static CliCommand Update(Shell shell) => Objects.Update(shell,
         new CliCommand("update", "Update a service. Omitted options keep their current values; an empty value ('') clears a list.",
             "service update --port 80 --port 443 web", "service update --scheduler lc --drain 60 web",
             "service update --backend-add 192.0.2.32:5432 sql"),
-        "service", ListPath, ServiceOptions.Set.All, OverlayNetJson.Default.ServiceUpdateRequest,
-        OverlayNetJson.Default.Service, service => service.Id, Network(shell), ServiceWarnings.Of);
+        "service", ServicesApi.List, ServicesApi.Update, ServiceOptions.Set.All, service => service.Id, Network(shell), ServiceWarnings.Of);
 
     private static CliCommand List(Shell shell)
     {
         var network = Objects.ReferenceOption("--network",
-            "List only the services of this network. Default: all networks.", NetworkCommands.ListPath, shell);
+            "List only the services of this network. Default: all networks.", NetworksApi.List, shell);
         var command = new CliCommand("ls", "List services.", "service ls", "service ls --network app --json",
             "service ls --quiet") { network };
         var options = new ListOptions(shell, "ID", "NAME", "NETWORK", "MODE", "VIP", "PORTS", "BACKENDS", "SCHEDULER");
@@ -94,22 +91,22 @@ internal static class ServiceCommands
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var output = parsed.InvocationConfiguration.Output;
-            var body = await api.GetAsync(ListPath + Text.Query(("network", parsed.GetValue(network))), cancellation);
+            var body = await api.SendAsync(ServicesApi.List.With(("network", parsed.GetValue(network))), cancellation);
             if (shell.WantsJson(parsed))
             {
                 Shell.WriteJson(output, body);
                 return;
             }
-            var networks = (await api.GetAsync(NetworkCommands.ListPath, OverlayNetJson.Default.ListNetwork, cancellation)).ToDictionary(
+            var networks = (await api.CallAsync(NetworksApi.List, cancellation)).ToDictionary(
                 n => n.Id, n => n.Name);
             // A peer cluster (--dc) serves these lists, but not its whole snapshot.
             var snapshot = new RegistrySnapshot
             {
                 ClusterId = "",
                 ClusterDomain = "",
-                Nodes = await api.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation),
+                Nodes = await api.CallAsync(NodesApi.List, cancellation),
                 Services = ApiClient.Parse(body, OverlayNetJson.Default.ListService),
-                Endpoints = await api.GetAsync(EndpointCommands.ListPath, OverlayNetJson.Default.ListEndpoint, cancellation),
+                Endpoints = await api.CallAsync(EndpointsApi.List, cancellation),
             };
             var list = options.List();
             foreach (var backends in ServiceBackends.OfAll(snapshot).OrderBy(one => one.Service.Name, StringComparer.Ordinal))
@@ -117,7 +114,7 @@ internal static class ServiceCommands
                 var service = backends.Service;
                 // Only the daemon knows which of a peer's nodes it cannot reach.
                 var unreachable = service.Peering is not { Imported: true } ? 0
-                    : (await api.GetAsync($"{ListPath}/{service.Id}/backends", OverlayNetJson.Default.ListBackendReport, cancellation))
+                    : (await api.CallAsync(ServicesApi.Backends.For(service.Id), cancellation))
                         .Count(one => one is { Origin: BackendOrigin.Import, State: EndpointState.Unreachable, Weight: > 0 });
                 list.Add(
                     service.Id, service.Name, networks.GetValueOrDefault(service.NetworkId, service.NetworkId),
@@ -132,13 +129,13 @@ internal static class ServiceCommands
 
     private static CliCommand Backends(Shell shell)
     {
-        var reference = Objects.Reference("SERVICE", "service", ListPath, shell);
+        var reference = Objects.Reference("SERVICE", "service", ServicesApi.List, shell);
         var network = Network(shell);
         var command = new CliCommand("backends",
             "List a service's backends with their state, weight, share of connections and health check results.",
             "service backends web", "service backends --json web") { network, reference };
         shell.Read(command,
-            parsed => $"{ListPath}/{Text.Escape(parsed.GetValue(reference)!)}/backends{Text.Query(("network", parsed.GetValue(network)))}",
+            parsed => ServicesApi.Backends.For(parsed.GetValue(reference)!).With(("network", parsed.GetValue(network))),
             (parsed, body) => BackendsView.Write(parsed.InvocationConfiguration.Output,
                 ApiClient.Parse(body, OverlayNetJson.Default.ListBackendReport)));
         return command;

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Offline;
 using OverlayNet.Tools.Output;
@@ -32,13 +33,14 @@ internal static class StatusCommand
                 return parsed.GetResult(state) is { Implicit: false }
                     ? throw new CommandFailure(ExitCodes.BadInput,
                         $"--state '{parsed.GetValue(state)}': --probe does not read the state directory", "leave out --state or --probe")
-                    : WriteProbe(output, await api.GetAsync($"/{route}", cancellation), shell.WantsJson(parsed));
+                    : WriteProbe(output, await api.SendAsync(route == "healthz" ? DaemonApi.Alive : DaemonApi.Ready, cancellation),
+                        shell.WantsJson(parsed));
             }
             byte[] body;
             var code = ExitCodes.Ok;
             try
             {
-                body = await api.GetAsync("/v1/status", cancellation);
+                body = await api.SendAsync(DaemonApi.Status, cancellation);
             }
             catch (DaemonUnreachable failure) when (!failure.IsRemote)
             {

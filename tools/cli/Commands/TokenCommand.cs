@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -29,7 +30,7 @@ internal static class TokenCommand
             if (result.GetValue(quiet) && result.GetValue(role) is null)
                 result.AddError(Inputs.Complaint("--quiet needs a role", "give the role, as in 'overlaynet token show --quiet worker'"));
         });
-        shell.Read(command, _ => "/v1/tokens", (parsed, body) => Print(parsed, body, parsed.GetValue(role), parsed.GetValue(quiet)));
+        shell.Read(command, _ => TokensApi.Show, (parsed, body) => Print(parsed, body, parsed.GetValue(role), parsed.GetValue(quiet)));
         return command;
     }
 
@@ -41,7 +42,7 @@ internal static class TokenCommand
             "token rotate worker") { role };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var body = await api.PostAsync($"/v1/tokens/rotate{Text.Query(("role", parsed.GetValue(role)))}", cancellation);
+            var body = await api.SendAsync(TokensApi.Rotate.With(("role", parsed.GetValue(role))), cancellation);
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(parsed.InvocationConfiguration.Output, body);
             else
@@ -59,12 +60,12 @@ internal static class TokenCommand
             "token create worker", "token create --once --ttl 10m manager") { role, ttl, once };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var body = await api.PostAsync("/v1/tokens", new TokenCreateRequest
+            var body = await api.SendAsync(TokensApi.Create, new TokenCreateRequest
             {
                 Role = parsed.GetValue(role) == "manager" ? NodeRole.Manager : NodeRole.Worker,
                 TtlSeconds = (long)(ttl.ValueIn(parsed)?.TotalSeconds ?? 0),
                 Once = parsed.GetValue(once),
-            }, OverlayNetJson.Default.TokenCreateRequest, cancellation);
+            }, cancellation);
             var output = parsed.InvocationConfiguration.Output;
             if (shell.WantsJson(parsed))
             {
@@ -83,7 +84,7 @@ internal static class TokenCommand
     {
         var command = new CliCommand("ls", "List join tokens without their secrets.", "token ls");
         command.Aliases.Add("list");
-        shell.Read(command, _ => "/v1/tokens/list", (parsed, body) =>
+        shell.Read(command, _ => TokensApi.List, (parsed, body) =>
         {
             var table = new Table("ID", "ROLE", "STATE", "EXPIRES", "ONCE", "USED BY");
             foreach (var token in ApiClient.Parse(body, OverlayNetJson.Default.ListTokenInfo))
@@ -102,7 +103,7 @@ internal static class TokenCommand
             "Revoke a temporary join token. Nodes that have already joined are not affected.", "token revoke 1a2b3c4d") { id };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            await api.DeleteAsync($"/v1/tokens/{Text.Escape(parsed.GetValue(id)!)}", cancellation);
+            await api.SendAsync(TokensApi.Revoke.For(parsed.GetValue(id)!), cancellation);
             parsed.InvocationConfiguration.Output.WriteLine(parsed.GetValue(id));
         });
         return command;

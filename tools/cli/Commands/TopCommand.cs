@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -76,8 +77,7 @@ internal static class TopCommand
         using var api = shell.Connect(parsed);
         var backends = new Dictionary<string, IReadOnlyList<BackendReport>>();
         foreach (var service in node.Snapshot.Services.Where(service => node.Networks.Any(network => network.Id == service.NetworkId)))
-            backends[service.Id] = await api.GetAsync($"/v1/services/{Text.Escape(service.Id)}/backends",
-                OverlayNetJson.Default.ListBackendReport, cancellation);
+            backends[service.Id] = await api.CallAsync(ServicesApi.Backends.For(service.Id), cancellation);
         return (TopMoment.Read(node, at, backends), node.Snapshot);
     }
 

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Diagnosis;
 using OverlayNet.Tools.Diagnosis.Probing;
@@ -17,7 +18,7 @@ internal static class TraceCommand
 {
     public static Command Create(Shell shell)
     {
-        var from = Objects.Reference("FROM", "endpoint of this node, or its namespace", "/v1/endpoints", shell);
+        var from = Objects.Reference("FROM", "endpoint of this node, or its namespace", EndpointsApi.List, shell);
         from.Description = "Source endpoint on this node: its name or ID, or the name or path of its network namespace.";
         var to = new Argument<string>("NAME[:PORT]")
         {
@@ -74,8 +75,7 @@ internal static class TraceCommand
                     return null;
                 try
                 {
-                    return await api.GetAsync("/v1/dns/query" + Text.Query(("name", name), ("type", type), ("from", source)),
-                        OverlayNetJson.Default.DnsQueryReport, cancellation);
+                    return await api.CallAsync(DnsApi.Query.With(("name", name), ("type", type), ("from", source)), cancellation);
                 }
                 catch (Exception e) when (e is DaemonUnreachable or CommandFailure)
                 {

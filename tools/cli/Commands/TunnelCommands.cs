@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -9,7 +10,6 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet tunnel</c>.</summary>
 internal static class TunnelCommands
 {
-    private const string Nodes = "/v1/nodes";
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(45), Look = TimeSpan.FromMilliseconds(250);
 
     public static Command Create(Shell shell) => new CliCommand("tunnel", "Manage the WireGuard tunnels between nodes.", "tunnel ls")
@@ -21,7 +21,7 @@ internal static class TunnelCommands
     private static CliCommand List(Shell shell)
     {
         var command = new CliCommand("ls", "List this node's WireGuard peers.", "tunnel ls") { Aliases = { "list" } };
-        shell.Read(command, _ => "/v1/tunnel", (parsed, body) =>
+        shell.Read(command, _ => DaemonApi.Tunnel, (parsed, body) =>
         {
             var table = new Table("NODE", "ENDPOINT", "HANDSHAKE", "RECEIVED", "SENT", "KEY");
             foreach (var peer in ApiClient.Parse(body, OverlayNetJson.Default.TunnelReport).Peers)
@@ -51,15 +51,15 @@ internal static class TunnelCommands
             if (parsed.GetValue(all) && parsed.GetValue(name) is { } both)
                 throw new CommandFailure(ExitCodes.BadInput, $"NODE '{both}' and --all cannot be used together",
                     "give either a node or --all");
-            var nodes = await api.GetAsync(Nodes, OverlayNetJson.Default.ListNode, cancellation);
+            var nodes = await api.CallAsync(NodesApi.List, cancellation);
             var chosen = nodes.Where(node => parsed.GetValue(all) && NodeTunnel.Of(node) is not null).Select(node => node.Id).ToList();
             if (chosen.Count == 0)
                 chosen.Add(parsed.GetValue(name)
-                    ?? (await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation)).NodeId!);
+                    ?? (await api.CallAsync(DaemonApi.Status, cancellation)).NodeId!);
             var asked = new HashSet<string>();
             foreach (var node in chosen)
             {
-                var answer = await api.PostAsync($"{Nodes}/{Text.Escape(node)}/tunnel/rotate", cancellation);
+                var answer = await api.SendAsync(NodesApi.RotateKey.For(node), cancellation);
                 asked.Add(ApiClient.Parse(answer, OverlayNetJson.Default.Node).Id);
             }
             if (!parsed.GetValue(detach))
@@ -72,7 +72,7 @@ internal static class TunnelCommands
     {
         for (var waited = TimeSpan.Zero; ; waited += Look)
         {
-            var nodes = (await api.GetAsync(Nodes, OverlayNetJson.Default.ListNode, cancellation))
+            var nodes = (await api.CallAsync(NodesApi.List, cancellation))
                 .FindAll(node => ids.Contains(node.Id));
             foreach (var node in nodes.Where(node => IsDone(node) || node.State != NodeState.Ready))
             {

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -29,7 +30,7 @@ internal static class UiCommand
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             // Whatever is wrong with the daemon or the membership is said here, not in the browser.
-            await api.GetAsync(NetworkCommands.ListPath, cancellation);
+            await api.SendAsync(NetworksApi.List, cancellation);
             var options = new UiOptions(parsed.GetValue(shell.Socket)!, Environment.ProcessPath!, parsed.GetValue(listen),
                 parsed.GetValue(certificate), parsed.GetValue(changes), parsed.GetValue(publicUrl));
             using var server = Launcher.Start(ConfigCommand.FindDaemon(),

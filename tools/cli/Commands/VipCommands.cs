@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -10,7 +11,6 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet vip</c>: floating VIPs.</summary>
 internal static class VipCommands
 {
-    public const string ListPath = "/v1/vips";
     private static readonly TimeSpan MoveTimeout = TimeSpan.FromSeconds(15), ConversionTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
@@ -23,7 +23,7 @@ internal static class VipCommands
         VipListCommand.Create(shell),
         Explain(shell),
         Move(shell),
-        Objects.Remove(shell, "floating VIP", ListPath, "Remove floating VIPs and release their addresses.", "vip rm front"),
+        Objects.Remove(shell, "floating VIP", VipsApi.Objects, "Remove floating VIPs and release their addresses.", "vip rm front"),
     };
 
     private static CliCommand Make(Shell shell) => Objects.Create(shell,
@@ -34,17 +34,15 @@ internal static class VipCommands
             "vip create --address 192.0.2.100/24 --vrid 52 --interface eth0 --service web --port 80 --profile fast web",
             "vip create --address 192.0.2.101/24 --vrid 53 --interface eth0 --mode vrrp --priority node1=150 --priority node2=100 " +
                 "--advert 100 plain"),
-        "Name of the floating VIP (a single DNS label).", ListPath, VipOptions.Set,
-        name => new VipCreateRequest { Name = name, Vrid = 0, Interface = "" }, OverlayNetJson.Default.VipCreateRequest,
-        OverlayNetJson.Default.FloatingVip, vip => vip.Id, then: WarnOfRisksAsync);
+        "Name of the floating VIP (a single DNS label).", VipsApi.Create, VipOptions.Set,
+        name => new VipCreateRequest { Name = name, Vrid = 0, Interface = "" }, vip => vip.Id, then: WarnOfRisksAsync);
 
     private static CliCommand Update(Shell shell) => Objects.Update(shell,
         new CliCommand("update",
             "Update a floating VIP without moving it. Omitted options keep their current values; an empty value ('') clears a setting.",
             "vip update --priority node1=100 --priority node2=150 front",
             "vip update --address 192.0.2.100/24 --address 192.0.2.101/24 front", "vip update --track process:haproxy --notify '' front"),
-        "floating VIP", ListPath, VipOptions.Set.All, OverlayNetJson.Default.VipUpdateRequest,
-        OverlayNetJson.Default.FloatingVip, vip => vip.Id, then: async (parsed, api, vip, cancellation) =>
+        "floating VIP", VipsApi.List, VipsApi.Update, VipOptions.Set.All, vip => vip.Id, then: async (parsed, api, vip, cancellation) =>
         {
             if (vip.Converted)
                 await AwaitConversionAsync(parsed.InvocationConfiguration.Error, api, vip, cancellation);
@@ -56,7 +54,7 @@ internal static class VipCommands
         using var timeout = new CancellationTokenSource(ConversionTimeout);
         while (true)
         {
-            var nodes = await api.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation);
+            var nodes = await api.CallAsync(NodesApi.List, cancellation);
             var unconverted = VipOwnership.Of(vip, nodes, null).Unconverted;
             if (unconverted.Count == 0 || timeout.IsCancellationRequested)
             {
@@ -73,7 +71,7 @@ internal static class VipCommands
         var error = parsed.InvocationConfiguration.Error;
         try
         {
-            foreach (var risk in await api.GetAsync($"{ListPath}/{vip.Id}/risks", OverlayNetJson.Default.ListVipRisk, cancellation))
+            foreach (var risk in await api.CallAsync(VipsApi.Risks.For(vip.Id), cancellation))
                 await error.WriteLineAsync($"overlaynet: warning: {risk.Message}\nremedy: {risk.Remedy}");
         }
         catch (CommandFailure e)
@@ -86,12 +84,12 @@ internal static class VipCommands
 
     private static CliCommand Explain(Shell shell)
     {
-        var reference = Objects.Reference("VIP", "floating VIP", ListPath, shell);
+        var reference = Objects.Reference("VIP", "floating VIP", VipsApi.List, shell);
         reference.Arity = ArgumentArity.ZeroOrOne;
         reference.Description += " Default: all floating VIPs.";
         var command = new CliCommand("explain", "Explain why this node does or does not hold a floating VIP.", "vip explain front",
             "vip explain --json") { reference };
-        shell.Read(command, parsed => $"/v1/vip-explain{Text.Query(("vip", parsed.GetValue(reference)))}", (parsed, body) =>
+        shell.Read(command, parsed => VipsApi.Explain.With(("vip", parsed.GetValue(reference))), (parsed, body) =>
         {
             foreach (var vip in ApiClient.Parse(body, OverlayNetJson.Default.ListVipExplanation))
                 Write(parsed.InvocationConfiguration.Output, vip);
@@ -101,21 +99,21 @@ internal static class VipCommands
 
     private static CliCommand Move(Shell shell)
     {
-        var reference = Objects.Reference("VIP", "floating VIP", ListPath, shell);
-        var node = Objects.Reference("NODE", "node", "/v1/nodes", shell);
+        var reference = Objects.Reference("VIP", "floating VIP", VipsApi.List, shell);
+        var node = Objects.Reference("NODE", "node", NodesApi.List, shell);
         var command = new CliCommand("move", "Move a floating VIP to a node, which then keeps it regardless of priorities.",
             "vip move front node2") { reference, node };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var target = await api.GetAsync($"/v1/nodes/{Text.Escape(parsed.GetValue(node)!)}", OverlayNetJson.Default.Node, cancellation);
-            var body = await api.PostAsync($"{ListPath}/{Text.Escape(parsed.GetValue(reference)!)}/move",
-                new VipMoveRequest { Node = target.Id }, OverlayNetJson.Default.VipMoveRequest, cancellation);
+            var target = await api.CallAsync(NodesApi.Show.For(parsed.GetValue(node)!), cancellation);
+            var body =
+                await api.SendAsync(VipsApi.Move.For(parsed.GetValue(reference)!), new VipMoveRequest { Node = target.Id }, cancellation);
             var vip = ApiClient.Parse(body, OverlayNetJson.Default.FloatingVip);
             using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
             timeout.CancelAfter(MoveTimeout);
             while (true)
             {
-                var holder = (await api.GetAsync("/v1/vip-holders", OverlayNetJson.Default.ListVipHolder, cancellation)).FirstOrDefault(
+                var holder = (await api.CallAsync(VipsApi.Holders, cancellation)).FirstOrDefault(
                     holder => holder.Set == vip.LeaseSet);
                 if (holder?.NodeId == target.Id)
                 {

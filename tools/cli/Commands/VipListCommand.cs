@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -18,14 +19,14 @@ internal static class VipListCommand
         command.Aliases.Add("list");
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var body = await api.GetAsync(VipCommands.ListPath, cancellation);
+            var body = await api.SendAsync(VipsApi.List, cancellation);
             if (shell.WantsJson(parsed))
             {
                 Shell.WriteJson(parsed.InvocationConfiguration.Output, body);
                 return;
             }
-            var nodes = await api.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation);
-            var leases = (await api.GetAsync("/v1/vip-holders", OverlayNetJson.Default.ListVipHolder, cancellation))
+            var nodes = await api.CallAsync(NodesApi.List, cancellation);
+            var leases = (await api.CallAsync(VipsApi.Holders, cancellation))
                 .ToDictionary(holder => holder.Set);
             var explained = await ExplainAsync(api, cancellation);
             var (list, warnings) = (options.List(), new List<string>());
@@ -59,7 +60,7 @@ internal static class VipListCommand
     {
         try
         {
-            return await api.GetAsync("/v1/vip-explain", OverlayNetJson.Default.ListVipExplanation, cancellation);
+            return await api.CallAsync(VipsApi.Explain, cancellation);
         }
         catch (CommandFailure)
         {

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 
@@ -13,10 +14,10 @@ internal static class Drains
     /// <param name="warnings">Told about connections that remain.</param>
     public static async Task WaitAsync(ApiClient api, string endpoint, string? network, TextWriter warnings, CancellationToken cancellation)
     {
-        var path = $"/v1/endpoints/{Text.Escape(endpoint)}/drain{Text.Query(("network", network), ("wait", Text.Number(PollSeconds)))}";
+        var operation = EndpointsApi.Drain.For(endpoint).With(("network", network), ("wait", Text.Number(PollSeconds)));
         DrainReport report;
         do
-            report = await api.GetAsync(path, OverlayNetJson.Default.DrainReport, cancellation);
+            report = await api.CallAsync(operation, cancellation);
         while (!report.Done);
         if (report.Waiting.Count > 0)
             warnings.WriteLine(

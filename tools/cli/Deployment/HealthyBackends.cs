@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 
@@ -66,7 +67,7 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
 
     /// <summary>A service's backends without those of the peers that it fails over to.</summary>
     public static async Task<List<BackendReport>> ReadAsync(ApiClient api, Service service, CancellationToken cancellation) =>
-        (await api.GetAsync($"/v1/services/{service.Id}/backends", OverlayNetJson.Default.ListBackendReport, cancellation))
+        (await api.CallAsync(ServicesApi.Backends.For(service.Id), cancellation))
             .FindAll(backend => backend.Origin != BackendOrigin.Failover);
 
     private int Needed(List<BackendReport> backends, int count) => !AwaitsStarting ? count
@@ -76,7 +77,7 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
     private async Task<List<BackendReport>> WorstAsync(List<Service> services, CancellationToken cancellation)
     {
         var name = node is null ? null
-            : (await api.GetAsync($"/v1/nodes/{Text.Escape(node)}", OverlayNetJson.Default.Node, cancellation)).Name;
+            : (await api.CallAsync(NodesApi.Show.For(node), cancellation)).Name;
         var all = await Task.WhenAll(services.Select(one => ReadAsync(api, one, cancellation)));
         return all.Select(backends => backends.FindAll(backend => name is null || backend.Node == name))
             .MinBy(backends => backends.Count(IsServing))!;
@@ -87,8 +88,7 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
     {
         try
         {
-            var report = await api.GetAsync($"/v1/networks/{networkId}/propagation", OverlayNetJson.Default.PropagationReport,
-                cancellation);
+            var report = await api.CallAsync(NetworksApi.Propagation.For(networkId), cancellation);
             if (report.Behind.Count > 0)
                 warnings.WriteLine($"overlaynet: these nodes have not applied the latest change: {string.Join(", ", report.Behind)}");
         }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 
@@ -53,9 +54,9 @@ internal static class LocalContainers
 
     private static async Task<List<Endpoint>> ListAsync(ApiClient api, string? network, CancellationToken cancellation)
     {
-        var node = (await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation)).NodeId;
-        return (await api.GetAsync($"/v1/endpoints{Text.Query(("network", network), ("node", node))}", OverlayNetJson.Default.ListEndpoint,
-            cancellation)).FindAll(endpoint => endpoint.Kind == EndpointKind.Container);
+        var node = (await api.CallAsync(DaemonApi.Status, cancellation)).NodeId;
+        return (await api.CallAsync(EndpointsApi.List.With(("network", network), ("node", node)), cancellation))
+            .FindAll(endpoint => endpoint.Kind == EndpointKind.Container);
     }
 
     private static List<Endpoint> Named(List<Endpoint> local, string name) =>

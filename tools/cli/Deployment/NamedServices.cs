@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 
@@ -16,12 +17,11 @@ internal static class NamedServices
     {
         try
         {
-            return [await api.GetAsync($"/v1/services/{Text.Escape(reference)}{Text.Query(("network", network))}",
-                OverlayNetJson.Default.Service, cancellation)];
+            return [await api.CallAsync(ServicesApi.Show.For(reference).With(("network", network)), cancellation)];
         }
         catch (CommandFailure e) when (e.Code == ErrorCodes.Ambiguous && network is null)
         {
-            var named = (await api.GetAsync("/v1/services", OverlayNetJson.Default.ListService, cancellation))
+            var named = (await api.CallAsync(ServicesApi.List, cancellation))
                 .FindAll(service => service.Name == reference);
             if (named.Select(service => service.Labels.GetValueOrDefault(ApplyRequest.SetLabel)).Distinct().ToList() is not [not null])
                 throw;

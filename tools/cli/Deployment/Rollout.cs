@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 
@@ -24,7 +25,7 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
         // The drain takes the containers out of their other services too.
         foreach (var id in endpoints.SelectMany(endpoint => endpoint.Served()).Distinct().Where(id => id != service.Id))
         {
-            var other = await api.GetAsync($"/v1/services/{id}", OverlayNetJson.Default.Service, cancellation);
+            var other = await api.CallAsync(ServicesApi.Show.For(id), cancellation);
             if (await ServingAsync(other, cancellation) is { Count: > 0 } backends)
                 RequireOthers(other, backends, force);
         }
@@ -80,7 +81,7 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
     /// <summary>The named backends' endpoints, and those through which the same containers serve other networks.</summary>
     private async Task<List<Endpoint>> EndpointsAsync(List<string> backends, CancellationToken cancellation)
     {
-        var local = await api.GetAsync($"/v1/endpoints{Text.Query(("node", nodeName))}", OverlayNetJson.Default.ListEndpoint, cancellation);
+        var local = await api.CallAsync(EndpointsApi.List.With(("node", nodeName)), cancellation);
         var containers = local.Where(one => one.Serves(service.Id) && backends.Contains(one.Name)).Select(one => one.Netns).ToHashSet();
         return local.FindAll(one => containers.Contains(one.Netns) && one.ServiceId is not null
             && Backend.AllOf(one, null).Any(backend => backend.IsPassing));
@@ -104,8 +105,8 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
     }
 
     private Task SetStateAsync(Endpoint endpoint, EndpointState state, CancellationToken cancellation, bool? unlessLast = null) =>
-        UnlessRemovedAsync(api.PatchAsync($"/v1/endpoints/{endpoint.Id}", new() { State = state, UnlessLast = unlessLast },
-            OverlayNetJson.Default.EndpointUpdateRequest, cancellation));
+        UnlessRemovedAsync(
+            api.SendAsync(EndpointsApi.Update.For(endpoint.Id), new() { State = state, UnlessLast = unlessLast }, cancellation));
 
     private static async Task UnlessRemovedAsync(Task request)
     {

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using System.Text.Json.Nodes;
-using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 
@@ -10,7 +10,7 @@ namespace OverlayNet.Tools.Parsing;
 /// <summary><c>--dc all</c>: one read in this cluster and in each peer. One that fails is named, and stops no other.</summary>
 internal static class DataCentres
 {
-    public const string All = "all", PeersPath = "/v1/peering";
+    public const string All = "all";
 
     public static bool IsRead(Command command) => command.Name is "ls" or "inspect" or "backends";
 
@@ -20,8 +20,8 @@ internal static class DataCentres
         Func<ParseResult, ApiClient, CancellationToken, Task> read, CancellationToken cancellation)
     {
         using var here = connect(null);
-        var own = (await here.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation))[0].Dc;
-        var peers = await here.GetAsync(PeersPath, FederationJson.Default.ListPeerReport, cancellation);
+        var own = (await here.CallAsync(NodesApi.List, cancellation))[0].Dc;
+        var peers = await here.CallAsync(PeeringApi.List, cancellation);
         var (invocation, answers) = (parsed.InvocationConfiguration, new Dictionary<string, string>());
         var output = invocation.Output;
         foreach (var name in peers.Select(peer => peer.Name).Prepend(null))

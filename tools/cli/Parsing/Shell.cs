@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 
@@ -72,10 +73,10 @@ internal sealed class Shell
         });
 
     /// <summary>A read: the daemon's own JSON when asked for (fields that this program does not know included), else a rendering.</summary>
-    public void Read(Command command, Func<ParseResult, string> path, Action<ParseResult, byte[]> render) =>
+    public void Read(Command command, Func<ParseResult, ApiOperation> operation, Action<ParseResult, byte[]> render) =>
         Action(command, async (parsed, api, cancellation) =>
         {
-            var body = await api.GetAsync(path(parsed), cancellation);
+            var body = await api.SendAsync(operation(parsed), cancellation);
             if (WantsJson(parsed))
                 WriteJson(parsed.InvocationConfiguration.Output, body);
             else

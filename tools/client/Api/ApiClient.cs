@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Output;
 
@@ -54,7 +55,7 @@ internal sealed class ApiClient : IDisposable
     }
 
     /// <summary>For what writes the whole registry: a large one on a slow disk takes minutes.</summary>
-    public ApiClient Patiently()
+    public ApiClient WithLongTimeout()
     {
         _timeout = TimeSpan.FromMinutes(15);
         return this;
@@ -62,31 +63,26 @@ internal sealed class ApiClient : IDisposable
 
     /// <exception cref="CommandFailure">The daemon refused.</exception>
     /// <exception cref="DaemonUnreachable">It does not answer.</exception>
-    public Task<byte[]> GetAsync(string path, CancellationToken cancellation) => SendAsync(HttpMethod.Get, path, null, cancellation);
+    public async Task<TAnswer> CallAsync<TAnswer>(ApiOperation<NoBody, TAnswer> operation, CancellationToken cancellation) =>
+        Parse(await SendAsync(operation, cancellation), operation.Response!);
 
-    /// <inheritdoc cref="GetAsync"/>
-    public async Task<T> GetAsync<T>(string path, JsonTypeInfo<T> type, CancellationToken cancellation) =>
-        Parse(await GetAsync(path, cancellation), type);
+    /// <inheritdoc cref="CallAsync{TAnswer}"/>
+    public async Task<TAnswer> CallAsync<TBody, TAnswer>(ApiOperation<TBody, TAnswer> operation, TBody body,
+        CancellationToken cancellation) => Parse(await SendAsync(operation, body, cancellation), operation.Response!);
 
-    /// <inheritdoc cref="GetAsync"/>
-    public Task<byte[]> PostAsync(string path, CancellationToken cancellation) => SendAsync(HttpMethod.Post, path, null, cancellation);
+    /// <summary>The answer as it is, with the fields that this program does not know.</summary>
+    /// <inheritdoc cref="CallAsync{TAnswer}"/>
+    public Task<byte[]> SendAsync(ApiOperation operation, CancellationToken cancellation) => ReadAsync(operation, null, cancellation);
 
-    /// <inheritdoc cref="GetAsync"/>
-    public Task<byte[]> PostAsync<T>(string path, T body, JsonTypeInfo<T> type, CancellationToken cancellation) =>
-        SendAsync(HttpMethod.Post, path, JsonSerializer.SerializeToUtf8Bytes(body, type), cancellation);
-
-    /// <inheritdoc cref="GetAsync"/>
-    public Task<byte[]> PatchAsync<T>(string path, T body, JsonTypeInfo<T> type, CancellationToken cancellation) =>
-        SendAsync(HttpMethod.Patch, path, JsonSerializer.SerializeToUtf8Bytes(body, type), cancellation);
-
-    /// <inheritdoc cref="GetAsync"/>
-    public Task<byte[]> DeleteAsync(string path, CancellationToken cancellation) => SendAsync(HttpMethod.Delete, path, null, cancellation);
+    /// <inheritdoc cref="SendAsync(ApiOperation, CancellationToken)"/>
+    public Task<byte[]> SendAsync<TBody, TAnswer>(ApiOperation<TBody, TAnswer> operation, TBody body, CancellationToken cancellation) =>
+        ReadAsync(operation, JsonSerializer.SerializeToUtf8Bytes(body, operation.Request!), cancellation);
 
     /// <summary>The lines of a stream that ends when the daemon closes it.</summary>
-    /// <inheritdoc cref="GetAsync"/>
-    public async IAsyncEnumerable<string> LinesAsync(string path, [EnumeratorCancellation] CancellationToken cancellation)
+    /// <inheritdoc cref="CallAsync{TAnswer}"/>
+    public async IAsyncEnumerable<string> LinesAsync(ApiOperation operation, [EnumeratorCancellation] CancellationToken cancellation)
     {
-        using var response = await ExchangeAsync(HttpMethod.Get, path, null, HttpCompletionOption.ResponseHeadersRead, cancellation);
+        using var response = await ExchangeAsync(operation, null, HttpCompletionOption.ResponseHeadersRead, cancellation);
         var stream = await response.Content.ReadAsStreamAsync(cancellation);
         using var reader = new StreamReader(stream);
         while (true)
@@ -108,11 +104,11 @@ internal sealed class ApiClient : IDisposable
     }
 
     /// <summary>An answer that goes on until the daemon, or the token, ends it.</summary>
-    /// <inheritdoc cref="GetAsync"/>
-    public async Task<Stream> OpenAsync(string path, CancellationToken cancellation)
+    /// <inheritdoc cref="CallAsync{TAnswer}"/>
+    public async Task<Stream> OpenAsync(ApiOperation operation, CancellationToken cancellation)
     {
         const int buffer = 1 << 16;
-        var response = await ExchangeAsync(HttpMethod.Get, path, null, HttpCompletionOption.ResponseHeadersRead, cancellation);
+        var response = await ExchangeAsync(operation, null, HttpCompletionOption.ResponseHeadersRead, cancellation);
         return new BufferedStream(new ApiStream(response, await response.Content.ReadAsStreamAsync(cancellation), cancellation), buffer);
     }
 
@@ -131,16 +127,16 @@ internal sealed class ApiClient : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    private async Task<byte[]> SendAsync(HttpMethod method, string path, byte[]? body, CancellationToken cancellation)
+    private async Task<byte[]> ReadAsync(ApiOperation operation, byte[]? body, CancellationToken cancellation)
     {
-        using var response = await ExchangeAsync(method, path, body, HttpCompletionOption.ResponseContentRead, cancellation);
+        using var response = await ExchangeAsync(operation, body, HttpCompletionOption.ResponseContentRead, cancellation);
         return await response.Content.ReadAsByteArrayAsync(cancellation);
     }
 
-    private async Task<HttpResponseMessage> ExchangeAsync(HttpMethod method, string path, byte[]? body, HttpCompletionOption completion,
+    private async Task<HttpResponseMessage> ExchangeAsync(ApiOperation operation, byte[]? body, HttpCompletionOption completion,
         CancellationToken cancellation)
     {
-        using var request = new HttpRequestMessage(method, path);
+        using var request = operation.ToRequest();
         if (body is not null)
         {
             request.Content = JsonBody.Of(body);

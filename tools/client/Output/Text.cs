@@ -54,15 +54,5 @@ internal static class Text
         };
     }
 
-    /// <summary>A path segment or query value.</summary>
-    public static string Escape(string value) => Uri.EscapeDataString(value);
-
-    /// <summary>A query string of the parameters that have a value; empty when none has.</summary>
-    public static string Query(params (string Name, string? Value)[] parameters)
-    {
-        var present = parameters.Where(p => p.Value is { Length: > 0 }).Select(p => $"{p.Name}={Escape(p.Value!)}").ToArray();
-        return present.Length == 0 ? "" : "?" + string.Join('&', present);
-    }
-
     public static string Role(NodeRole role, bool isWitness) => isWitness ? "witness" : Word(role);
 }

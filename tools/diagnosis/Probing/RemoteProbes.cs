@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
@@ -18,14 +19,13 @@ internal sealed class RemoteProbes(NodeView node, ApiClient api)
     /// <returns>Gets the report. If the node could not take part, it has only the reason.</returns>
     public Func<ProbeReport> Start(string nodeId, ProbeRequest request)
     {
-        var path = $"/v1/nodes/{Text.Escape(nodeId)}/test-packets";
         var problem = node.Condition != DaemonCondition.Running ? "this node's daemon does not answer"
             : node.Snapshot.Nodes.FirstOrDefault(known => known.Id == nodeId) is not { } other || !IsReachable(other)
                 ? "its API port is unreachable"
                 : null;
-        var started = Call(() => api.PostAsync(path, request, ProbeJson.Default.ProbeRequest, CancellationToken.None));
+        var started = Call(() => api.SendAsync(NodesApi.StartTestPackets.For(nodeId), request, CancellationToken.None));
         var id = started is null ? "" : ApiClient.Parse(started, ProbeJson.Default.ProbeStarted).Id;
-        return () => Call(() => api.PostAsync($"{path}/{Text.Escape(id)}", CancellationToken.None)) is { } report
+        return () => Call(() => api.SendAsync(NodesApi.FinishTestPackets.For(nodeId).For(id), CancellationToken.None)) is { } report
             ? ApiClient.Parse(report, ProbeJson.Default.ProbeReport)
             : new ProbeReport([], [], [$"{node.NodeNameOf(nodeId)} could not watch the probe: {problem}"]);
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Offline;
@@ -24,7 +25,6 @@ internal enum DaemonCondition
 /// <summary>A node as it can be seen from outside its daemon: desired state from the daemon or from its disk, and the kernel.</summary>
 internal sealed class NodeView : IDisposable
 {
-
     // A busy daemon answers its status at once; one that takes this long is of no use to anybody.
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
@@ -86,10 +86,10 @@ internal sealed class NodeView : IDisposable
             try
             {
                 using var api = new ApiClient(socket, Timeout);
-                var status = await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation);
+                var status = await api.CallAsync(DaemonApi.Status, cancellation);
                 if (status.NodeId is not { } id)
                     return null;
-                var snapshot = await api.GetAsync("/v1/snapshot", OverlayNetJson.Default.RegistrySnapshot, cancellation);
+                var snapshot = await api.CallAsync(ClusterApi.Snapshot, cancellation);
                 if (status.PendingRemovals is { } gone)
                     snapshot = snapshot with { Endpoints = [.. snapshot.Endpoints.ExceptBy(gone, endpoint => endpoint.Id)] };
                 pid ??= status.Pid;

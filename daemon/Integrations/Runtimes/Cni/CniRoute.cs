@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 
@@ -8,16 +9,14 @@ namespace OverlayNet.Daemon.Runtimes.Cni;
 internal static class CniRoute
 {
     public static ApiRoute For(Func<IRuntimeNode> node) =>
-        new("POST", "/v1/cni", Access.Local,
-            "Handle a CNI plugin call; results and errors use the CNI format", call => HandleAsync(call, node),
-            OverlayNetJson.Default.CniRequest);
+        DaemonApi.Cni.Handle(call => HandleAsync(call, node));
 
     private static async Task HandleAsync(ApiCall call, Func<IRuntimeNode> node)
     {
         CniRequest? request = null;
         try
         {
-            request = await call.BodyAsync(OverlayNetJson.Default.CniRequest, strict: false);
+            request = await DaemonApi.Cni.ReadAsync(call);
             await AnswerAsync(call, StatusCodes.Status200OK,
                 await new CniHandler(node()).HandleAsync(request, call.Aborted));
         }

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
@@ -16,18 +17,15 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 internal sealed class NetworkUsers(
     IRuntimeNode agent, DockerApi docker, ContainerConnections connections, NetworkBindings bindings, HttpClient nodeHttp)
 {
-    private const string Path = "/v1/peer/docker-containers";
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Adds the route by which a manager asks this node.</summary>
     /// <param name="users">Gives null when this node does not serve Docker.</param>
     public static void Map(IEndpointRouteBuilder app, Func<ApiServices> services, Func<NetworkUsers?> users)
     {
-        var route = new ApiRoute("GET", Path + "/{network}", Access.Manage,
-            "List this node's Docker containers, running or stopped, that are connected to a network",
-            async call => await call.AnswerAsync(users() is { } local ? await local.HereAsync(call.Route("network"), call.Aborted) : [],
-                OverlayNetJson.Default.ListString), null, OverlayNetJson.Default.ListString);
-        app.MapMethods(route.Path, [route.Method], context => RequestHandler.HandleAsync(context, route, services()));
+        NodeToNodeApi.DockerContainers
+            .Answer(async call => users() is { } local ? await local.HereAsync(call.Route("network"), call.Aborted) : [])
+            .Map(app, services);
     }
 
     /// <returns>Why the network has to stay; null: no container uses it.</returns>
@@ -55,7 +53,8 @@ internal sealed class NetworkUsers(
 
     private async Task<List<string>> AskAsync(Node node, Network network, CancellationToken cancellation)
     {
-        using var response = await nodeHttp.GetAsync(HostPort.Of(node).ToUri($"{Path}/{network.Id}"), cancellation);
+        using var response =
+            await nodeHttp.GetAsync(HostPort.Of(node).ToUri(NodeToNodeApi.DockerContainers.For(network.Id).Target), cancellation);
         // An earlier release has no such route, and cannot start its stopped containers after a prune either.
         if (response.StatusCode == HttpStatusCode.NotFound)
             return [];

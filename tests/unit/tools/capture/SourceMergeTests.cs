@@ -105,7 +105,7 @@ public sealed class SourceMergeTests
     [Fact]
     public void A_nodes_stream_that_ends_after_an_hour_has_reached_its_limit()
     {
-        var request = new NodeRequest("", NodeRequest.DefaultMegabytes, _ => true);
+        var request = new NodeRequest([], NodeRequest.DefaultMegabytes, _ => true);
         Assert.Null(request.LimitReached("node2", 0, TimeSpan.FromMinutes(59)));
         Assert.Contains("limit of one hour", request.LimitReached("node2", 0, TimeSpan.FromHours(1))?.Message, StringComparison.Ordinal);
     }

@@ -103,14 +103,14 @@ public sealed class JoinTests
     {
         await using var f = await ApiFixture.StartAsync();
         using var http = f.Node(null);
-        foreach (var route in OverlayNet.Daemon.Api.ManagerRoutes.All.Where(r => r.Access != OverlayNet.Daemon.Http.Access.Anyone))
+        foreach (var route in OverlayNet.Daemon.Api.ManagerRoutes.All.Where(r => r.Access != OverlayNet.Contracts.Routes.Access.Anyone))
         {
             var path = route.Path.Replace("{ref}", "x", StringComparison.Ordinal).Replace("{id}", "x", StringComparison.Ordinal);
             var (status, _, error) = await ApiFixture.SendAsync(http, new HttpMethod(route.Method), path, null, Default.Network);
             Assert.Equal((HttpStatusCode.Forbidden, "forbidden"), (status, error!.Code));
         }
-        Assert.Equal(["/v1/ca", "/v1/join", PeerInvitations.AcceptPath, PeerTrust.Path], OverlayNet.Daemon.Api.ManagerRoutes.All
-            .Where(r => r.Access == OverlayNet.Daemon.Http.Access.Anyone).Select(r => r.Path).Order(StringComparer.Ordinal));
+        Assert.Equal(["/v1/ca", "/v1/join", "/v1/peering/accept", "/v1/peering/trust"], OverlayNet.Daemon.Api.ManagerRoutes.All
+            .Where(r => r.Access == OverlayNet.Contracts.Routes.Access.Anyone).Select(r => r.Path).Order(StringComparer.Ordinal));
     }
 
     [Fact]

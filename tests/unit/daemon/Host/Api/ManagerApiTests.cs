@@ -263,7 +263,7 @@ public sealed class ManagerApiTests
         await using var f = await ApiFixture.StartAsync();
         using var api = new OverlayNet.Tools.Api.ApiClient(f.SocketPath);
         var failure = await Assert.ThrowsAsync<OverlayNet.Tools.Output.CommandFailure>(
-            () => api.PostAsync("/v1/apply", new ApplyRequest { Set = new string('x', 32 << 20) }, Default.ApplyRequest, default));
+            () => api.SendAsync(ClusterApi.Apply, new ApplyRequest { Set = new string('x', 32 << 20) }, default));
         Assert.Equal((2, "body-too-large"), (failure.ExitCode, failure.Code));
     }
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
