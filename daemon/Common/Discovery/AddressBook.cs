@@ -29,24 +29,15 @@ internal sealed record AddressBook
         (addresses ?? []).Select(address => HostPort.Parse(address ?? "")?.ToUri()).OfType<Uri>();
 
     /// <returns>Null: the file is missing or damaged. It is written again at the next contact with a manager.</returns>
-    public static AddressBook? Load(string stateDirectory)
-    {
-        try
-        {
-            return StateFile.Read(PathIn(stateDirectory), AddressBookJson.Default.AddressBook, known: 1, _ => 1)
-                is { Managers.Count: > 0, Nodes: not null } book ? book : null;
-        }
-        catch (InvalidDataException)
-        {
-            return null;
-        }
-    }
+    public static AddressBook? Load(string stateDirectory) =>
+        FileIn(stateDirectory).Read() is { Managers.Count: > 0, Nodes: not null } book ? book : null;
 
-    public void Save(string stateDirectory) => StateFile.Replace(PathIn(stateDirectory), this, AddressBookJson.Default.AddressBook);
+    public void Save(string stateDirectory) => FileIn(stateDirectory).Write(this);
 
     public bool HasSameEntries(AddressBook other) => Managers.SequenceEqual(other.Managers) && Nodes.SequenceEqual(other.Nodes);
 
-    private static string PathIn(string stateDirectory) => Path.Combine(stateDirectory, "identity", "managers.json");
+    private static StateFile<AddressBook> FileIn(string stateDirectory) => new(Path.Combine(stateDirectory, "identity", "managers.json"),
+        AddressBookJson.Default.AddressBook, IfDamaged.Ignore, IfDiskRefuses.Throw);
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]

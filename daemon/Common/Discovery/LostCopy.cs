@@ -10,18 +10,18 @@ namespace OverlayNet.Daemon.Discovery;
 /// </summary>
 internal sealed class LostCopy(string stateDirectory)
 {
-    private readonly string _path = Path.Combine(stateDirectory, "identity", "lost-copy.json");
+    private readonly StateFile<RegistryPosition> _file = new(Path.Combine(stateDirectory, "identity", "lost-copy.json"),
+        ManagersJson.Default.RegistryPosition, IfDamaged.Ignore, IfDiskRefuses.Continue);
 
     /// <returns>The copy's position; null: none is remembered.</returns>
-    public RegistryPosition? Load() =>
-        File.Exists(_path) ? StateFile.TryRead(_path, ManagersJson.Default.RegistryPosition, known: 1, _ => 1) : null;
+    public RegistryPosition? Load() => File.Exists(_file.Path) ? _file.Read() : null;
 
     /// <summary>The first position stays: a repair can take several generations, and the member's data is from before them.</summary>
     public void Remember(RegistryPosition position)
     {
         if (Load() is null)
-            StateFile.TryReplace(_path, position, ManagersJson.Default.RegistryPosition);
+            _file.Write(position);
     }
 
-    public void Forget() => FileOps.Delete(_path);
+    public void Forget() => FileOps.Delete(_file.Path);
 }

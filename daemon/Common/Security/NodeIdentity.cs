@@ -116,8 +116,11 @@ public sealed class NodeIdentity : IDisposable
         try
         {
             var path = Path.Combine(folder, MembershipFile);
-            var membership = StateFile.Read(path, MembershipJson.Default.Membership, Membership.KnownFormat,
-                membership => membership.Format) ?? throw new InvalidDataException($"{path} is missing");
+            var file = new StateFile<Membership>(path, MembershipJson.Default.Membership, IfDamaged.Throw, IfDiskRefuses.Throw)
+            {
+                Format = (Membership.KnownFormat, membership => membership.Format),
+            };
+            var membership = file.Read() ?? throw new InvalidDataException($"{path} is missing");
             return new NodeIdentity(
                 membership,
                 X509Certificate2.CreateFromPemFile(Path.Combine(folder, CertificateFile)),

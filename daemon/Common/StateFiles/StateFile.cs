@@ -5,34 +5,90 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.StateFiles;
 
-/// <summary>
-/// Files of the state directory that are replaced as a whole. One that cannot be read is never taken for one that is not there: the
-/// difference is an <see cref="InvalidDataException"/>, and whoever can go on without the file keeps it aside for a person to look at.
-/// </summary>
-internal static class StateFile
+/// <summary>What reading does with a file that is there, but is unreadable, malformed or of a later format.</summary>
+internal enum IfDamaged
 {
-    private const string Aside = ".damaged-", TimeForm = "yyyyMMdd'T'HHmmss'Z'";
+    /// <summary>The daemon cannot go on without the file.</summary>
+    Throw,
 
-    /// <param name="known">The highest format that this release reads.</param>
-    /// <param name="format">The format that the content carries; what was written before there was a number has 1.</param>
-    /// <returns>Null: there is no such file.</returns>
-    /// <exception cref="InvalidDataException">It is there and cannot be read, means nothing, or is of a later release that means something
-    /// else by it.</exception>
-    public static T? Read<T>(string path, JsonTypeInfo<T> type, int known, Func<T, int> format) where T : class
+    /// <summary>It is renamed and counts as missing. <c>status</c> names it until somebody removes it.</summary>
+    SetAside,
+
+    /// <summary>It counts as missing, and the next write replaces it.</summary>
+    Ignore,
+}
+
+/// <summary>What writing does when the disk is full or read-only, which <c>status</c> reports in any case.</summary>
+internal enum IfDiskRefuses
+{
+    Throw,
+    Continue,
+}
+
+/// <summary>A JSON file of the state directory that is replaced as a whole: a crash leaves the old or the new one.</summary>
+internal sealed class StateFile<T>(string path, JsonTypeInfo<T> type, IfDamaged ifDamaged, IfDiskRefuses ifDiskRefuses) where T : class
+{
+    public string Path => path;
+
+    /// <summary>The highest format that this release reads, and how to get a file's. Files from before there was a number have 1.</summary>
+    public (int Known, Func<T, int> Of) Format { get; init; } = (1, _ => 1);
+
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>What the last read found wrong, and where the file is now; null: nothing.</summary>
+    public (InvalidDataException Error, string KeptAs)? Damage { get; private set; }
+
+    /// <returns>Null: it is missing, or damaged.</returns>
+    /// <exception cref="InvalidDataException">With <see cref="IfDamaged.Throw"/>.</exception>
+    public T? Read() => Read(content => content);
+
+    /// <param name="convert">If it throws an <see cref="ArgumentException"/>, the content is damaged.</param>
+    /// <inheritdoc cref="Read()"/>
+    public TResult? Read<TResult>(Func<T, TResult> convert) where TResult : class
+    {
+        try
+        {
+            Damage = null;
+            return Parse() is { } content ? convert(content) : null;
+        }
+        catch (Exception e) when (e is InvalidDataException or ArgumentException && ifDamaged != IfDamaged.Throw)
+        {
+            Damage = (e as InvalidDataException ?? new(e.Reason(), e),
+                ifDamaged == IfDamaged.SetAside ? DamagedFile.SetAside(path, Time.GetUtcNow()) : path);
+            return null;
+        }
+    }
+
+    /// <returns>Why the disk refused; null: it has the file.</returns>
+    /// <exception cref="IOException">With <see cref="IfDiskRefuses.Throw"/>.</exception>
+    public IOException? Write(T content)
+    {
+        try
+        {
+            WholeFile.Replace(path, file => JsonSerializer.Serialize(file, content, type));
+            return null;
+        }
+        catch (IOException e) when (ifDiskRefuses == IfDiskRefuses.Continue)
+        {
+            return e;
+        }
+    }
+
+    private T? Parse()
     {
         try
         {
             using var stream = File.OpenRead(path);
             var content = JsonSerializer.Deserialize(stream, type) ?? throw new JsonException("the file is empty");
-            return format(content) is var found && found <= known ? content : throw Newer(path, found, known);
+            return Format.Of(content) is var found && found <= Format.Known ? content : throw Newer(found);
         }
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException && new FileInfo(path).LinkTarget is null)
         {
             return null;
         }
-        catch (JsonException) when (FormatOf(path) is { } found && found > known)
+        catch (JsonException) when (FormatInText() is { } found && found > Format.Known)
         {
-            throw Newer(path, found, known);
+            throw Newer(found);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException)
         {
@@ -40,66 +96,13 @@ internal static class StateFile
         }
     }
 
-    /// <summary>Replaces a file atomically: a crash leaves the old or the new one.</summary>
-    public static void Replace<T>(string path, T content, JsonTypeInfo<T> type) =>
-        WholeFile.Replace(path, file => JsonSerializer.Serialize(file, content, type));
-
-    /// <summary>For a file that the daemon can do without.</summary>
-    /// <returns>Null: it is missing or cannot be read.</returns>
-    public static T? TryRead<T>(string path, JsonTypeInfo<T> type, int known, Func<T, int> format) where T : class
-    {
-        try
-        {
-            return Read(path, type, known, format);
-        }
-        catch (InvalidDataException)
-        {
-            return null;
-        }
-    }
-
-    /// <summary>For a file that must not hold up the daemon when the disk is full or read-only.</summary>
-    public static void TryReplace<T>(string path, T content, JsonTypeInfo<T> type)
-    {
-        try
-        {
-            Replace(path, content, type);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            // Status reports the disk.
-        }
-    }
-
-    /// <summary>Keeps a damaged file beside its place, which is free then.</summary>
-    /// <returns>The name it has now, or where it still is if the disk refuses.</returns>
-    public static string SetAside(string path, DateTimeOffset now)
-    {
-        var kept = path + Aside + now.UtcDateTime.ToString(TimeForm, CultureInfo.InvariantCulture);
-        try
-        {
-            FileOps.Rename(path, kept);
-            return kept;
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return path;
-        }
-    }
-
-    /// <summary>Damaged files that are kept in a state directory, for <c>status</c> to name until somebody has removed them.</summary>
-    public static IReadOnlyList<string> KeptAside(string stateDirectory) =>
-        Directory.Exists(stateDirectory)
-            ? [.. Directory.EnumerateFileSystemEntries(stateDirectory, $"*{Aside}*").Order(StringComparer.Ordinal)]
-            : [];
-
-    private static InvalidDataException Newer(string path, int found, int known) =>
+    private InvalidDataException Newer(int found) =>
         new(string.Create(CultureInfo.InvariantCulture,
             $"{path} has format version {found}, but this release supports only up to " +
-                $"{known}: install the release that wrote the file, or a later one"));
+                $"{Format.Known}: install the release that wrote the file, or a later one"));
 
     /// <summary>Of what does not fit the type any more; null: it does not say.</summary>
-    private static int? FormatOf(string path)
+    private int? FormatInText()
     {
         try
         {

@@ -9,7 +9,7 @@ internal static class DamagedFiles
 {
     public static IEnumerable<PartStatus> Parts(string stateDirectory)
     {
-        if (StateFile.KeptAside(stateDirectory) is { Count: > 0 } files)
+        if (DamagedFile.KeptAside(stateDirectory) is { Count: > 0 } files)
         {
             yield return new PartStatus
             {

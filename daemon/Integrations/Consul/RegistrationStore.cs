@@ -39,7 +39,7 @@ internal sealed class RegistrationStore(string state, TimeProvider time)
                 foreach (var (id, changed) in after.Where(one => !ReferenceEquals(one.Value, before.GetValueOrDefault(one.Key))))
                 {
                     FileOps.CreateDirectory(_directory, FileOps.PrivateDirectory);
-                    StateFile.Replace(PathOf(changed), changed, LocalRegistrationJson.Default.LocalRegistration);
+                    FileAt(PathOf(changed)).Write(changed);
                     _all = _all.SetItem(id, changed);
                 }
                 foreach (var (id, removed) in before.Where(one => !after.ContainsKey(one.Key)))
@@ -71,7 +71,7 @@ internal sealed class RegistrationStore(string state, TimeProvider time)
             if (status != check.State.Status)
                 _changed.Set();
             if (status != check.State.Status || isTtl)
-                StateFile.TryReplace(PathOf(owner), owner, LocalRegistrationJson.Default.LocalRegistration);
+                FileAt(PathOf(owner), IfDiskRefuses.Continue).Write(owner);
         }
     }
 
@@ -81,19 +81,14 @@ internal sealed class RegistrationStore(string state, TimeProvider time)
             Directory.Delete(_directory, recursive: true);
     }
 
+    private StateFile<LocalRegistration> FileAt(string path, IfDiskRefuses ifDiskRefuses = IfDiskRefuses.Throw) =>
+        new(path, LocalRegistrationJson.Default.LocalRegistration, IfDamaged.SetAside, ifDiskRefuses)
+        { Format = (LocalRegistration.KnownFormat, one => one.Format), Time = time };
+
     private void Load(string file, Func<LocalRegistration, bool> keep)
     {
-        LocalRegistration stored;
-        try
-        {
-            stored = StateFile.Read(file, LocalRegistrationJson.Default.LocalRegistration, LocalRegistration.KnownFormat,
-                one => one.Format)!;
-        }
-        catch (InvalidDataException)
-        {
-            StateFile.SetAside(file, time.GetUtcNow());
-            throw;
-        }
+        var saved = FileAt(file);
+        var stored = saved.Read() ?? throw saved.Damage!.Value.Error;
         if (!keep(stored))
         {
             FileOps.Delete(file);

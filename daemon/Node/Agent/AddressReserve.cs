@@ -48,25 +48,23 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
 
     // After a long power-off, containers get time to start before their claims expire.
     private static readonly TimeSpan ExpiryDelay = TimeSpan.FromHours(1);
-    private readonly string _file = Path.Combine(state, FileName);
+    private readonly StateFile<ReserveRecord> _file = FileIn(state, time);
     private readonly Lock _saving = new();
     private readonly long _started = time.GetTimestamp();
     private ReserveRecord _record = new(), _saved = new();
     private Dictionary<string, long> _excessSince = [];
     private (List<ReserveSize> Sizes, long At) _refusedGrowth = ([], 0);
 
+    public static StateFile<ReserveRecord> FileIn(string state, TimeProvider time) =>
+        new(Path.Combine(state, FileName), RestartJson.Default.ReserveRecord, IfDamaged.SetAside, IfDiskRefuses.Throw)
+        { Format = (ReserveRecord.KnownFormat, one => one.Format), Time = time };
+
     /// <summary>Reads what the previous run of the daemon left. Call it before any endpoint is removed.</summary>
     public void Resume()
     {
-        try
-        {
-            _record = _saved = StateFile.Read(_file, RestartJson.Default.ReserveRecord, ReserveRecord.KnownFormat, one => one.Format)
-                ?? _record;
-        }
-        catch (InvalidDataException e)
-        {
-            Supervisor.Report(Name, StateFile.SetAside(_file, time.GetUtcNow()), e);
-        }
+        _record = _saved = _file.Read() ?? _record;
+        if (_file.Damage is var (error, keptAs))
+            Supervisor.Report(Name, keptAs, error);
         Track();
     }
 
@@ -223,7 +221,7 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
         {
             var record = _record;
             if (!ReferenceEquals(record, _saved))
-                StateFile.Replace(_file, record, RestartJson.Default.ReserveRecord);
+                _file.Write(record);
             return _saved = record;
         }
     }

@@ -19,15 +19,11 @@ internal sealed class JournalFiles(string state, TimeProvider time)
         var edits = new Dictionary<string, EndpointEdit>();
         foreach (var file in Directory.Exists(_changes) ? Directory.GetFiles(_changes, "*.json") : [])
         {
-            try
-            {
-                if (StateFile.Read(file, RestartJson.Default.EndpointEdit, EndpointEdit.KnownFormat, edit => edit.Format) is { } edit)
-                    edits[Path.GetFileNameWithoutExtension(file)] = edit;
-            }
-            catch (InvalidDataException e)
-            {
-                Supervisor.Report(Name, StateFile.SetAside(file, time.GetUtcNow()), e);
-            }
+            var saved = FileAt(file);
+            if (saved.Read() is { } edit)
+                edits[Path.GetFileNameWithoutExtension(file)] = edit;
+            else if (saved.Damage is var (error, keptAs))
+                Supervisor.Report(Name, keptAs, error);
         }
         foreach (var file in Directory.Exists(_removals) ? Directory.GetFiles(_removals) : [])
             edits[Path.GetFileName(file)] = new EndpointEdit(null);
@@ -40,7 +36,7 @@ internal sealed class JournalFiles(string state, TimeProvider time)
         if (edit.IsRemoval)
             WholeFile.Replace(RemovalFile(id), []);
         else
-            StateFile.Replace(ChangeFile(id), edit, RestartJson.Default.EndpointEdit);
+            FileAt(ChangeFile(id)).Write(edit);
         DeleteIfPresent(edit.IsRemoval ? ChangeFile(id) : RemovalFile(id));
     }
 
@@ -65,4 +61,8 @@ internal sealed class JournalFiles(string state, TimeProvider time)
         if (File.Exists(file))
             FileOps.Delete(file);
     }
+
+    private StateFile<EndpointEdit> FileAt(string path) =>
+        new(path, RestartJson.Default.EndpointEdit, IfDamaged.SetAside, IfDiskRefuses.Throw)
+        { Format = (EndpointEdit.KnownFormat, edit => edit.Format), Time = time };
 }

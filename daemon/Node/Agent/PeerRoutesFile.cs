@@ -21,9 +21,11 @@ internal sealed class PeerRoutesFile(string stateDirectory)
 {
     public const string FileName = "peer-routes.json";
     private const int Format = 1;
-    private readonly string _path = Path.Combine(stateDirectory, FileName);
+    private readonly StateFile<StoredRoutes> _file =
+        new(Path.Combine(stateDirectory, FileName), PeerRoutesJson.Default.StoredRoutes, IfDamaged.Ignore, IfDiskRefuses.Continue)
+        { Format = (Format, stored => stored.Format) };
 
-    public PeerRoutes Read() => StateFile.TryRead(_path, PeerRoutesJson.Default.StoredRoutes, Format, one => one.Format) is not { } stored
+    public PeerRoutes Read() => _file.Read() is not { } stored
         ? PeerRoutes.Untried
         : new(stored.Routes.OfType<StoredRoute>().DistinctBy(one => (one.Peer, one.Node))
             .ToImmutableDictionary(one => (one.Peer, one.Node), one => one.Route), [.. stored.ByDistance])
@@ -34,7 +36,6 @@ internal sealed class PeerRoutesFile(string stateDirectory)
     public void Write(PeerRoutes found)
     {
         var routes = found.Chosen.Select(entry => new StoredRoute(entry.Key.Peer, entry.Key.Node, entry.Value));
-        StateFile.TryReplace(_path, new StoredRoutes(Format, [.. routes], [.. found.ByDistance], found.TunnelMtus.ToDictionary()),
-            PeerRoutesJson.Default.StoredRoutes);
+        _file.Write(new(Format, [.. routes], [.. found.ByDistance], found.TunnelMtus.ToDictionary()));
     }
 }

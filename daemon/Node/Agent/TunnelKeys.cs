@@ -6,7 +6,6 @@ using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
-using OverlayNet.Kernel;
 using OverlayNet.Kernel.WireGuard;
 
 namespace OverlayNet.Daemon.Agent;
@@ -26,14 +25,17 @@ internal sealed class TunnelKeys
     public const string FileName = "tunnel.json";
     private const int Format = 1;
     private readonly DaemonOptions _options;
-    private readonly string _path;
+    private readonly StateFile<StoredKeys> _file;
     private volatile StoredKeys _current;
 
     /// <exception cref="IOException">There are none, and none could be made.</exception>
     public TunnelKeys(DaemonOptions options, string nodeId, bool userspace, DateTimeOffset now)
     {
-        (_options, Userspace, _path) = (options, userspace, Path.Combine(options.State, FileName));
-        if (Read(now) is { } kept && kept.NodeId == nodeId)
+        (_options, Userspace) = (options, userspace);
+        // After damage, a new key serves as well once the others have heard of it.
+        _file = new(Path.Combine(options.State, FileName), TunnelKeysJson.Default.StoredKeys, IfDamaged.SetAside, IfDiskRefuses.Throw)
+        { Format = (Format, keys => keys.Format) };
+        if (_file.Read() is { } kept && kept.NodeId == nodeId)
             _current = kept with { Active = AtItsPort(kept.Active), Standby = kept.Standby is null ? null : AtItsPort(kept.Standby) };
         else
             Replace(_current = new StoredKeys(Format, nodeId, Make(1), now.ToUnixTimeMilliseconds()));
@@ -62,24 +64,10 @@ internal sealed class TunnelKeys
 
     public void Replace(StoredKeys keys)
     {
-        WholeFile.Replace(_path, JsonSerializer.SerializeToUtf8Bytes(keys, TunnelKeysJson.Default.StoredKeys));
+        _file.Write(keys);
         _current = keys;
     }
 
     private OwnKey AtItsPort(OwnKey key) =>
         key with { Public = key.Public with { Port = _options.TunnelPort + ((key.Public.Generation + 1) % 2) } };
-
-    private StoredKeys? Read(DateTimeOffset now)
-    {
-        try
-        {
-            return StateFile.Read(_path, TunnelKeysJson.Default.StoredKeys, Format, keys => keys.Format);
-        }
-        catch (InvalidDataException)
-        {
-            // A new key serves as well once the others have heard of it. 'status' names the file that is kept aside.
-            StateFile.SetAside(_path, now);
-            return null;
-        }
-    }
 }

@@ -60,7 +60,7 @@ public sealed class VipJournal
 {
     public const string FileName = "floating-vips.json";
     internal const int Format = 1;
-    private readonly string _path;
+    private readonly StateFile<JournalContent> _file;
     private readonly Dictionary<string, JournalEntry> _entries;
     private readonly Dictionary<string, LeaseVersion> _seen;
     private string? _failure;
@@ -68,8 +68,12 @@ public sealed class VipJournal
 
     public VipJournal(string stateDirectory, TimeProvider? time = null)
     {
-        _path = Path.Combine(stateDirectory, FileName);
-        var content = Load(time ?? TimeProvider.System);
+        // A full or read-only disk must not cost the floating VIP.
+        _file = new(Path.Combine(stateDirectory, FileName), JournalJson.Default.JournalContent, IfDamaged.SetAside, IfDiskRefuses.Continue)
+        { Format = (Format, content => content.Format), Time = time ?? TimeProvider.System };
+        var content = _file.Read() ?? new JournalContent();
+        if (_file.Damage is var (error, keptAs))
+            Damage = $"{error.Message}. The damaged file is kept as {keptAs}";
         _entries = content.Entries.ToDictionary(entry => entry.Set);
         _seen = content.Seen.ToDictionary(seen => seen.Set, seen => seen.Version);
         RemovedNode = content.RemovedNode;
@@ -155,19 +159,6 @@ public sealed class VipJournal
             Save();
     }
 
-    private JournalContent Load(TimeProvider time)
-    {
-        try
-        {
-            return StateFile.Read(_path, JournalJson.Default.JournalContent, Format, content => content.Format) ?? new JournalContent();
-        }
-        catch (InvalidDataException e)
-        {
-            Damage = $"{e.Message}. The damaged file is kept as {StateFile.SetAside(_path, time.GetUtcNow())}";
-            return new JournalContent();
-        }
-    }
-
     private static string TextOf(JournalEntry entry) => JsonSerializer.Serialize(entry, JournalJson.Default.JournalEntry);
 
     private void Save()
@@ -175,20 +166,11 @@ public sealed class VipJournal
         _isUnsaved = _isBatch;
         if (_isBatch)
             return;
-        try
+        _failure = _file.Write(new JournalContent
         {
-            StateFile.Replace(_path, new JournalContent
-            {
-                Entries = [.. _entries.Values],
-                Seen = [.. _seen.Select(seen => new SeenEpoch(seen.Key, seen.Value.Incarnation, seen.Value.Epoch))],
-                RemovedNode = RemovedNode,
-            }, JournalJson.Default.JournalContent);
-            _failure = null;
-        }
-        catch (IOException e)
-        {
-            // A full or read-only disk must not cost the floating VIP. The doctor reports such a disk.
-            _failure = e.Reason();
-        }
+            Entries = [.. _entries.Values],
+            Seen = [.. _seen.Select(seen => new SeenEpoch(seen.Key, seen.Value.Incarnation, seen.Value.Epoch))],
+            RemovedNode = RemovedNode,
+        })?.Reason();
     }
 }

@@ -6,6 +6,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 
@@ -48,7 +49,8 @@ internal sealed class OwnPlace
 {
     // An address may be gone for a moment, as when a lease is renewed; and at boot an interface gets its subnets one after the other.
     private static readonly TimeSpan SameSubnetDelay = TimeSpan.FromSeconds(2), SameInterfaceDelay = TimeSpan.FromSeconds(30);
-    private readonly string _file, _locationFile;
+    private readonly StateFile<TakenSettings> _file;
+    private readonly StateFile<AddressLocation> _locationFile;
     private readonly TimeProvider _time;
     private readonly TakenSettings _configured;
     private TakenSettings _taken;
@@ -57,11 +59,11 @@ internal sealed class OwnPlace
 
     public OwnPlace(string stateDirectory, string name, IPAddress? address, TimeProvider time, IPAddress? advertised = null)
     {
-        (_file, _time) = (Path.Combine(stateDirectory, "identity", "settings.json"), time);
+        (_file, _time) = (FileOf(stateDirectory, "settings.json", TakenSettingsJson.Default.TakenSettings), time);
         _configured = new TakenSettings { Name = name, Address = address, AdvertiseAddress = advertised };
-        _taken = Load(_file, TakenSettingsJson.Default.TakenSettings) ?? _configured;
-        _locationFile = Path.Combine(stateDirectory, "identity", "interface.json");
-        _location = _savedLocation = Load(_locationFile, TakenSettingsJson.Default.AddressLocation);
+        _taken = _file.Read() ?? _configured;
+        _locationFile = FileOf(stateDirectory, "interface.json", TakenSettingsJson.Default.AddressLocation);
+        _location = _savedLocation = _locationFile.Read();
     }
 
     /// <param name="links">The addresses that the host has.</param>
@@ -131,25 +133,16 @@ internal sealed class OwnPlace
     {
         if (_location is { } location && location != _savedLocation)
         {
-            WholeFile.Replace(_locationFile, JsonSerializer.SerializeToUtf8Bytes(location, TakenSettingsJson.Default.AddressLocation));
+            _locationFile.Write(location);
             _savedLocation = location;
         }
-        if (Unmet(membership) is not null || (_taken == _configured && File.Exists(_file)))
+        if (Unmet(membership) is not null || (_taken == _configured && File.Exists(_file.Path)))
             return;
-        WholeFile.Replace(_file, JsonSerializer.SerializeToUtf8Bytes(_configured, TakenSettingsJson.Default.TakenSettings));
+        _file.Write(_configured);
         _taken = _configured;
     }
 
-    private static T? Load<T>(string file, JsonTypeInfo<T> type) where T : class
-    {
-        try
-        {
-            return JsonSerializer.Deserialize(File.ReadAllBytes(file), type);
-        }
-        catch (Exception e) when (e is IOException or JsonException or UnauthorizedAccessException)
-        {
-            // As after an upgrade: what the node has by now is right.
-            return null;
-        }
-    }
+    /// <summary>A damaged file is like none after an upgrade: what the node has by now is right.</summary>
+    private static StateFile<T> FileOf<T>(string stateDirectory, string name, JsonTypeInfo<T> type) where T : class =>
+        new(Path.Combine(stateDirectory, "identity", name), type, IfDamaged.Ignore, IfDiskRefuses.Throw);
 }

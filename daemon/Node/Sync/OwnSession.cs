@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
@@ -32,7 +33,7 @@ internal sealed partial class SessionJson : JsonSerializerContext;
 public sealed partial class OwnSession
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(8);
-    private readonly string _file;
+    private readonly StateFile<SessionRecord> _file;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly Lock _gate = new();
@@ -46,7 +47,9 @@ public sealed partial class OwnSession
 
     public OwnSession(string stateDirectory, TimeProvider time, ILogger logger)
     {
-        (_file, _time, _logger) = (Path.Combine(stateDirectory, Refuse.OwnSessionFile), time, logger);
+        (_time, _logger) = (time, logger);
+        _file = new(Path.Combine(stateDirectory, Refuse.OwnSessionFile), SessionJson.Default.SessionRecord, IfDamaged.Ignore,
+            IfDiskRefuses.Continue);
         _left = Load();
         var place = DirectoryIdentity.Of(stateDirectory);
         IsProven = !_left.Copy && _left.Place == place;
@@ -149,33 +152,18 @@ public sealed partial class OwnSession
 
     private SessionRecord Load()
     {
-        try
-        {
-            return JsonSerializer.Deserialize(File.ReadAllBytes(_file), SessionJson.Default.SessionRecord) ?? new SessionRecord();
-        }
-        catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
-        {
-            return new SessionRecord();
-        }
-        catch (Exception e) when (e is IOException or JsonException or UnauthorizedAccessException)
-        {
-            // Nothing is proven then, and managers are asked.
-            Log.Unreadable(_logger, _file, e.Reason());
-            return new SessionRecord();
-        }
+        var record = _file.Read();
+        // Nothing is proven then, and managers are asked.
+        if (_file.Damage is var (error, _))
+            Log.Unreadable(_logger, _file.Path, (error.InnerException ?? error).Reason());
+        return record ?? new SessionRecord();
     }
 
     private void Save(SessionRecord record)
     {
         _left = record;
-        try
-        {
-            WholeFile.Replace(_file, JsonSerializer.SerializeToUtf8Bytes(record, SessionJson.Default.SessionRecord));
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            Log.NotSaved(_logger, _file, e.Reason());
-        }
+        if (_file.Write(record) is { } refusal)
+            Log.NotSaved(_logger, _file.Path, refusal.Reason());
     }
 
     private static partial class Log

@@ -20,11 +20,13 @@ internal sealed class RemovedPeers(string stateDirectory)
 {
     public const string FileName = "removed-peers.json";
     private const int Format = 1, MaxRemembered = 1000;
-    private readonly string _path = Path.Combine(stateDirectory, FileName);
+    private readonly StateFile<StoredRemovals> _file =
+        new(Path.Combine(stateDirectory, FileName), RemovedPeersJson.Default.StoredRemovals, IfDamaged.Ignore, IfDiskRefuses.Continue)
+        { Format = (Format, stored => stored.Format) };
+
     private List<string>? _hashes;
 
-    private List<string> Hashes =>
-        _hashes ??= StateFile.TryRead(_path, RemovedPeersJson.Default.StoredRemovals, Format, stored => stored.Format)?.SecretHashes ?? [];
+    private List<string> Hashes => _hashes ??= _file.Read()?.SecretHashes ?? [];
 
     /// <summary>Call it before <paramref name="next"/> is saved, so that a crash in between loses no removal.</summary>
     public void Observe(Snapshot known, Snapshot next)
@@ -35,7 +37,7 @@ internal sealed class RemovedPeers(string stateDirectory)
         if (ended.Count == 0)
             return;
         _hashes = [.. Hashes.Union(ended).TakeLast(MaxRemembered)];
-        StateFile.TryReplace(_path, new StoredRemovals(Format, _hashes), RemovedPeersJson.Default.StoredRemovals);
+        _file.Write(new(Format, _hashes));
     }
 
     /// <summary>The removed peerings that a replaced registry has again, unless their cluster has become a peer again since.</summary>

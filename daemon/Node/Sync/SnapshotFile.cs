@@ -36,34 +36,22 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
     /// <returns>Null when there is none that can be used.</returns>
     public Snapshot? Load()
     {
-        try
-        {
-            return Read(_path);
-        }
-        // The latter: an id twice, a name that cannot be one.
-        catch (Exception e) when (e is InvalidDataException or ArgumentException)
-        {
-            Damage = $"{e.Reason()}. The damaged file was moved to {StateFile.SetAside(_path, (time ?? TimeProvider.System).GetUtcNow())}";
-            return null;
-        }
+        var file = FileAt(_path, IfDamaged.SetAside);
+        var snapshot = file.Read(content => Snapshot.From(content));
+        if (file.Damage is var (error, keptAs))
+            Damage = $"{error.Reason()}. The damaged file was moved to {keptAs}";
+        return snapshot;
     }
 
     /// <summary>The second copy, if it is newer than <paramref name="saved"/>; null: there is no usable one.</summary>
     /// <param name="saved">Null: it is missing or damaged. Then a copy counts if it has this node.</param>
     public Snapshot? LoadSpilled(Snapshot? saved, string nodeId)
     {
-        try
-        {
-            if (spillPath is null || Read(spillPath) is not { } spilled)
-                return null;
-            var isUsable = saved is null ? spilled.Nodes.ContainsKey(nodeId)
-                : spilled.ClusterId == saved.ClusterId && spilled.Position.IsAfter(saved.Position);
-            return isUsable ? spilled : null;
-        }
-        catch (Exception e) when (e is InvalidDataException or ArgumentException)
-        {
+        if (spillPath is null || FileAt(spillPath, IfDamaged.Ignore).Read(content => Snapshot.From(content)) is not { } spilled)
             return null;
-        }
+        var isUsable = saved is null ? spilled.Nodes.ContainsKey(nodeId)
+            : spilled.ClusterId == saved.ClusterId && spilled.Position.IsAfter(saved.Position);
+        return isUsable ? spilled : null;
     }
 
     /// <summary>Replaces the file atomically: a crash leaves the old or the new one.</summary>
@@ -99,10 +87,9 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
         }
     }
 
-    private static Snapshot? Read(string path) =>
-        StateFile.Read(path, OverlayNetJson.Default.RegistrySnapshot, Format, saved => saved.Format ?? 1) is { } content
-            ? Snapshot.From(content)
-            : null;
+    private StateFile<RegistrySnapshot> FileAt(string path, IfDamaged ifDamaged) =>
+        new(path, OverlayNetJson.Default.RegistrySnapshot, ifDamaged, IfDiskRefuses.Throw)
+        { Format = (Format, saved => saved.Format ?? 1), Time = time ?? TimeProvider.System };
 
     private void Write(string path, Snapshot snapshot) => WholeFile.Replace(path, file =>
     {

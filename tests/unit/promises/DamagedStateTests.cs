@@ -103,7 +103,7 @@ public abstract class DamagedStateTests(string release) : IDisposable
         Assert.Null(new VipJournal(empty).Damage);
         Assert.Null(new NetworkBindings(empty, TimeProvider.System).Damage);
         Assert.Null(NodeIdentity.Load(empty));
-        Assert.Empty(StateFile.KeptAside(empty));
+        Assert.Empty(DamagedFile.KeptAside(empty));
     }
 
     [Fact]
@@ -112,7 +112,8 @@ public abstract class DamagedStateTests(string release) : IDisposable
         File.CreateSymbolicLink(_data.File("empty.json"), "/nowhere/at/all");
 
         Assert.Throws<InvalidDataException>(
-            () => StateFile.Read(_data.File("empty.json"), JournalJson.Default.JournalContent, 1, content => content.Format));
+            () => new StateFile<JournalContent>(
+                _data.File("empty.json"), JournalJson.Default.JournalContent, IfDamaged.Throw, IfDiskRefuses.Throw).Read());
     }
 
     [Fact]
@@ -133,7 +134,7 @@ public abstract class DamagedStateTests(string release) : IDisposable
         JsonObject Written(string name) => JsonNode.Parse(File.ReadAllText(Path.Combine(state, name)))!.AsObject();
     }
 
-    private string Aside(string state) => Assert.Single(StateFile.KeptAside(_data.File(state)));
+    private string Aside(string state) => Assert.Single(DamagedFile.KeptAside(_data.File(state)));
 }
 
 public sealed class Damaged6af670dStateTests() : DamagedStateTests(Releases.Of6af670d);

@@ -6,7 +6,6 @@ using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
-using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.TestHarness.Compatibility;
 
@@ -53,8 +52,7 @@ public sealed class Release10d5ecc1DataTests() : ReleasedDataTests(Releases.Of10
     [Fact]
     public void The_reserve_knows_the_stopped_container_and_its_reserved_addresses()
     {
-        var record = StateFile.Read(Data.File($"worker/{AddressReserve.FileName}"), RestartJson.Default.ReserveRecord,
-            ReserveRecord.KnownFormat, one => one.Format)!;
+        var record = AddressReserve.FileIn(Data.File("worker"), TimeProvider.System).Read()!;
 
         var claim = Assert.Single(record.Claims, one => one.StoppedAtUnixMs is not null);
         Assert.Equal("job1", claim.Name);

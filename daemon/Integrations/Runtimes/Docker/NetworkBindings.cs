@@ -20,7 +20,7 @@ internal sealed class NetworkBindings
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(30);
     private readonly Dictionary<string, long> _boundAt = [];
     private readonly TimeProvider _time;
-    private readonly string _path;
+    private readonly StateFile<Dictionary<string, string>> _file;
     private readonly Lock _gate = new();
     private volatile Dictionary<string, string> _networks;
 
@@ -28,19 +28,13 @@ internal sealed class NetworkBindings
     public NetworkBindings(string state, TimeProvider time)
     {
         _time = time;
-        _path = Path.Combine(state, FileName);
-        try
-        {
-            _networks = StateFile.Read(_path, PluginJson.Default.DictionaryStringString, Format, FormatOf) ?? [];
-            _networks.Remove(FormatKey);
-        }
-        catch (InvalidDataException e)
-        {
-            // Docker and the registry say between them what was in it: see NetworkMirror.
-            _networks = [];
-            Damage = $"{e.Message}. The file is kept as {StateFile.SetAside(_path, time.GetUtcNow())} and is rebuilt from Docker and " +
-                "the cluster state";
-        }
+        _file = new(Path.Combine(state, FileName), PluginJson.Default.DictionaryStringString, IfDamaged.SetAside, IfDiskRefuses.Throw)
+        { Format = (Format, FormatOf), Time = time };
+        _networks = _file.Read() ?? [];
+        _networks.Remove(FormatKey);
+        // Docker and the registry say between them what was in it: see NetworkMirror.
+        if (_file.Damage is var (error, keptAs))
+            Damage = $"{error.Message}. The file is kept as {keptAs} and is rebuilt from Docker and the cluster state";
     }
 
     /// <summary>Why the file of the daemon before this one is not used, and where it is kept; null: it is, or there was none.</summary>
@@ -92,8 +86,7 @@ internal sealed class NetworkBindings
 
     private void Save(Dictionary<string, string> networks)
     {
-        StateFile.Replace(_path, new Dictionary<string, string>(networks) { [FormatKey] = Format.ToString(CultureInfo.InvariantCulture) },
-            PluginJson.Default.DictionaryStringString);
+        _file.Write(new(networks) { [FormatKey] = Format.ToString(CultureInfo.InvariantCulture) });
         _networks = networks;
     }
 }

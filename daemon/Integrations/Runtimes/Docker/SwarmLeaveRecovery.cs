@@ -13,7 +13,10 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 internal sealed partial class SwarmLeaveRecovery(string state, ContainerConnections connections, TimeProvider time, ILogger logger)
 {
     private const int Format = 1;
-    private readonly string _path = Path.Combine(state, "docker-attachable.json");
+    private readonly StateFile<SavedConnections> _file = new(Path.Combine(state, "docker-attachable.json"),
+        SavedConnectionsJson.Default.SavedConnections, IfDamaged.SetAside, IfDiskRefuses.Throw)
+    { Format = (Format, file => file.Format), Time = time };
+
     private List<SavedConnection>? _saved;
 
     /// <summary>The host is in a swarm and has attachable networks of ours.</summary>
@@ -40,9 +43,9 @@ internal sealed partial class SwarmLeaveRecovery(string state, ContainerConnecti
         if (next.Count == saved.Count && !next.Except(saved).Any())
             return;
         if (next.Count == 0)
-            File.Delete(_path);
+            File.Delete(_file.Path);
         else
-            StateFile.Replace(_path, new SavedConnections(Format, next), SavedConnectionsJson.Default.SavedConnections);
+            _file.Write(new(Format, next));
         _saved = next;
     }
 
@@ -104,15 +107,10 @@ internal sealed partial class SwarmLeaveRecovery(string state, ContainerConnecti
 
     private List<SavedConnection> Read()
     {
-        try
-        {
-            return StateFile.Read(_path, SavedConnectionsJson.Default.SavedConnections, Format, file => file.Format)?.Connections ?? [];
-        }
-        catch (InvalidDataException e)
-        {
-            Log.Damaged(logger, e.Message, StateFile.SetAside(_path, time.GetUtcNow()));
-            return [];
-        }
+        var saved = _file.Read();
+        if (_file.Damage is var (error, keptAs))
+            Log.Damaged(logger, error.Message, keptAs);
+        return saved?.Connections ?? [];
     }
 
     private static partial class Log
