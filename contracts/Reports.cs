@@ -134,20 +134,6 @@ public sealed record ServiceStatus
     public int InService { get; init; }
 }
 
-/// <summary>One finding of the doctor.</summary>
-public sealed record Finding
-{
-    /// <summary>error, warning or info.</summary>
-    public required string Severity { get; init; }
-
-    /// <summary>A stable word, such as <c>desired-state.fdb</c>.</summary>
-    public required string Check { get; init; }
-    public required string Object { get; init; }
-    public required string Message { get; init; }
-    public string? Evidence { get; init; }
-    public string? Remedy { get; init; }
-}
-
 public sealed record DoctorReport
 {
     public required string Node { get; init; }

@@ -16,22 +16,23 @@ internal sealed record CheckupPart(string Name, Func<CheckupInput, List<DoctorSt
 
     /// <summary>It is about traffic that a witness neither carries nor needs to reach.</summary>
     public bool NeedsDataPlane { get; init; }
+
+    /// <summary>Its probes that find firewall faults, which <c>--only firewall</c> runs too; null: it has none.</summary>
+    public Func<CheckupInput, IEnumerable<Diagnosed>>? FirewallProbes { get; init; }
 }
 
 /// <summary>The checks that can be made without a daemon. None leaves a change behind; one that fails is itself a finding.</summary>
 internal static class Checkup
 {
-    /// <summary>The finding of a check that could not be made.</summary>
-    public const string Failed = "doctor.failed";
-
     private const string Firewall = "firewall";
-
-    // Their probes find most firewall faults.
-    private static readonly string[] Probing = ["services", "paths", "outside", "dns"];
 
     public static IReadOnlyList<CheckupPart> All { get; } =
     [
-        new("services", ServiceChecks.Run, isSure: true) { NeedsDataPlane = true },
+        new("services", ServiceChecks.Run, isSure: true)
+        {
+            NeedsDataPlane = true,
+            FirewallProbes = input => PublishedChecks.Run(input).Select(port => port.Found),
+        },
         new("daemon", DaemonChecks.Run),
         new("nodes", NodeChecks.Run, isSure: true),
         new("state", StateChecks.Run),
@@ -48,12 +49,12 @@ internal static class Checkup
         new("containers", LookupChecks.Run, isSure: true),
         new("balancer", BalancerChecks.Run),
         new("limits", LimitChecks.Run),
-        new("paths", PathChecks.Run, isSure: true),
-        new("outside", OutsideChecks.Run, isSure: true) { NeedsDataPlane = true },
+        new("paths", PathChecks.Run, isSure: true) { FirewallProbes = PathChecks.Run },
+        new("outside", OutsideChecks.Run, isSure: true) { NeedsDataPlane = true, FirewallProbes = OutsideChecks.Run },
         new("vips", VipChecks.Run),
         new("vips", VipReachability.Run, isSure: true) { NeedsDataPlane = true },
         new("vips", VipGatewayChecks.Run) { NeedsDataPlane = true },
-        new("dns", DnsChecks.Run, IsSure: true) { NeedsDataPlane = true },
+        new("dns", DnsChecks.Run, IsSure: true) { NeedsDataPlane = true, FirewallProbes = input => DnsChecks.Run(input, []) },
         new("names", NameChecks.Run, isSure: true) { NeedsDataPlane = true },
     ];
 
@@ -64,13 +65,12 @@ internal static class Checkup
     public static IEnumerable<CheckupPart> Select(IReadOnlyCollection<string> only) =>
         from part in All
         let isSelected = only.Count == 0 || only.Contains(part.Name)
-        where isSelected || (only.Contains(Firewall) && Probing.Contains(part.Name))
-        let check = part.Name == "services" ? (input, _) => PublishedChecks.Run(input).Select(port => port.Found) : part.Check
+        where isSelected || (only.Contains(Firewall) && part.FirewallProbes is not null)
         select isSelected ? part : part with
         {
             Name = Firewall,
             // Other nodes ask for this group, so it must not ask for theirs in turn.
-            Check = (input, _) => check(input with { Theirs = _ => null, PathTo = (_, _, _) => null, Upstreams = null }, [])
+            Check = (input, _) => part.FirewallProbes!(input with { Theirs = _ => null, PathTo = (_, _, _) => null, Upstreams = null })
                 .Where(found => found.Finding.Check.StartsWith($"{Firewall}.", StringComparison.Ordinal)),
         };
 
@@ -84,7 +84,7 @@ internal static class Checkup
         catch (Exception e)
         {
             // Whatever it is, the other checks go on.
-            return [Diagnosed.Error(Failed, part.Name, $"this check could not run: {e.Reason()}", null,
+            return [DoctorChecks.DoctorFailed.Diagnose(part.Name, $"this check could not run: {e.Reason()}", null,
                 Environment.IsPrivilegedProcess
                     ? "fix the reported error and run 'overlaynet doctor' again; the other checks are not affected"
                     : "run 'overlaynet doctor' as root")];

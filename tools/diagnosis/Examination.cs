@@ -55,7 +55,8 @@ internal sealed class Examination(NodeReading first, Func<NodeReading?> again, A
                 var found = Checkup.Try(part, first.Input, asked);
                 // Also of one that is sure: what it was about to look into may have gone.
                 if (found.Count > 0 && first.IsRunning
-                    && (!part.IsSure || found.Any(diagnosed => diagnosed.Finding.Check == Checkup.Failed)) && second.Value is { } later)
+                    && (!part.IsSure || found.Any(diagnosed => diagnosed.Finding.Is(DoctorChecks.DoctorFailed)))
+                        && second.Value is { } later)
                 {
                     var before = found.Select(Key).ToHashSet();
                     found = [.. Checkup.Try(part, later.Input, []).Where(diagnosed => before.Contains(Key(diagnosed)))];
@@ -98,7 +99,7 @@ internal sealed class Examination(NodeReading first, Func<NodeReading?> again, A
         }
         return found;
 
-        static bool IsFromSummary(Diagnosed one) => one.Finding.Check is "service.path" or "vip.silent";
+        static bool IsFromSummary(Diagnosed one) => one.Finding.Is(DoctorChecks.ServicePath) || one.Finding.Is(DoctorChecks.VipSilent);
     }
 
     private void Take(string part, List<Diagnosed> found)

@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.StateFiles;
-using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -21,7 +20,7 @@ internal static class DiskAndClock
     {
         var watch = Stopwatch.StartNew();
         return StateDisk.Problem(state, flush: true) is { } problem
-            ? [new() { Severity = "error", Check = "state.disk", Object = state, Message = problem, Remedy = StateDisk.Remedy(state) }]
+            ? [DoctorChecks.StateDisk.Found(state, problem, null, StateDisk.Remedy(state))]
             : Judge(state, watch.Elapsed, isManager);
     }
 
@@ -32,16 +31,12 @@ internal static class DiskAndClock
 
     public static IEnumerable<Finding> Judge(string state, TimeSpan took, bool isManager) => took < Slow ? [] :
     [
-        new Finding
-        {
-            Severity = isManager ? "error" : "warning",
-            Check = "state.slow-disk",
-            Object = state,
-            Message = string.Create(CultureInfo.InvariantCulture,
+        DoctorChecks.StateSlowDisk.Found(state,
+            string.Create(CultureInfo.InvariantCulture,
                 $"the disk is slow: writing a few bytes (fsync) took {took.TotalSeconds:0.0} s" +
                 $"{(isManager ? ", which delays every change to the cluster" : "")}"),
-            Remedy = $"look for other processes that write to this disk (iostat -x 1, iotop), or move {state} to a faster disk",
-        },
+            null, $"look for other processes that write to this disk (iostat -x 1, iotop), or move {state} to a faster disk")
+                .WarningIf(!isManager),
     ];
 
     /// <summary>A certificate that begins in the future: whoever made it had a later clock.</summary>
@@ -60,15 +55,10 @@ internal static class DiskAndClock
         }
         if (begin <= now)
             yield break;
-        yield return new Finding
-        {
-            Severity = "error",
-            Check = "clock.certificate",
-            Object = path,
-            Message = string.Create(CultureInfo.InvariantCulture,
+        yield return DoctorChecks.ClockCertificate.Found(path,
+            string.Create(CultureInfo.InvariantCulture,
                 $"this host's clock is behind: the node certificate is not valid until {begin.UtcDateTime:yyyy-MM-dd HH:mm}Z " +
                 $"but the clock says {now.UtcDateTime:yyyy-MM-dd HH:mm}Z, so TLS connections with other nodes fail"),
-            Remedy = "set the clock, and start time synchronisation (chrony, systemd-timesyncd)",
-        };
+            null, "set the clock, and start time synchronisation (chrony, systemd-timesyncd)");
     }
 }

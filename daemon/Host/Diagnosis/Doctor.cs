@@ -22,7 +22,7 @@ internal static class Doctor
             {
                 findings.Add(new Finding
                 {
-                    Severity = "error",
+                    Severity = Severity.Error,
                     Check = name,
                     Object = node,
                     Message = $"this check could not run: {e.Reason()}",

@@ -24,18 +24,14 @@ internal sealed class HostFindings(
         if (heartbeat.SeenAddress is not { } seen || seen.AddressFamily != self.Address.AddressFamily
             || (self.LocalAddress is null && RouteAddresses.HostHas(seen)))
             yield break;
-        yield return new Finding
-        {
-            Severity = "warning",
-            Check = "host.nat",
-            Object = self.NodeName,
-            Message = $"the manager sees this node at {seen}, but the node advertises {self.Address}; " +
+        yield return DoctorChecks.HostNat.Found(self.NodeName,
+            $"the manager sees this node at {seen}, but the node advertises {self.Address}; " +
                 "other nodes exchange VXLAN packets only with the advertised address",
-            Remedy = RouteAddresses.HostHas(seen)
+            null,
+            RouteAddresses.HostHas(seen)
                 ? "there is no NAT between the two, so advertise public addresses on all nodes of this site or on none"
                 : $"if a 1:1 NAT gives this host that address, set 'node.advertiseAddress: {seen}' and restart the daemon; " +
-                    "behind any other NAT, connect the nodes by a VPN",
-        };
+                    "behind any other NAT, connect the nodes by a VPN");
     }
 
     private IEnumerable<Finding> Mtus() =>
@@ -45,66 +41,40 @@ internal sealed class HostFindings(
         let isMinimum = network.Subnet6 is not null && mtu == OverlayMtu.MinIPv6
         // IPv6's minimum is carried in fragments, except by VXLAN over IPv6.
         where excess > 0 && !(isMinimum && (network.Encrypted || Prefixes.Bits(local.Membership.Address) == 32))
-        select new Finding
-        {
-            Severity = "error",
-            Check = "host.underlay",
-            Object = network.Name,
-            Message = $"the network's MTU {mtu} plus the encapsulation overhead exceeds the underlay's MTU {host.Current.Mtu}",
-            Remedy = $"re-create the network without {(isMinimum ? "--subnet6" : "--mtu")}, or raise the underlay's MTU " +
-                $"to {host.Current.Mtu + excess}",
-        };
+        select DoctorChecks.HostUnderlay.Found(network.Name,
+            $"the network's MTU {mtu} plus the encapsulation overhead exceeds the underlay's MTU {host.Current.Mtu}", null,
+            $"re-create the network without {(isMinimum ? "--subnet6" : "--mtu")}, or raise the underlay's MTU " +
+                $"to {host.Current.Mtu + excess}");
 
     private IEnumerable<Finding> Peerings() =>
         from peer in local.Follower.Current.Peers.Values
         where !HostIPv6.IsInKernel
-        select new Finding
-        {
-            Severity = "warning",
-            Check = "host.ipv6",
-            Object = peer.Name,
-            Message = $"this node exchanges no traffic with peer cluster {peer.Name}, because its kernel has no IPv6",
-            Remedy = "boot this host without ipv6.disable=1; IPv6 may stay disabled by sysctl",
-        };
+        select DoctorChecks.HostIPv6.Found(peer.Name,
+            $"this node exchanges no traffic with peer cluster {peer.Name}, because its kernel has no IPv6", null,
+            "boot this host without ipv6.disable=1; IPv6 may stay disabled by sysctl");
 
     public IEnumerable<Finding> SearchDomains()
     {
         if (SearchList.Of([], local.Follower.Current.ClusterDomain, HostDns.Search(options.ResolvConf)).Omitted is [_, ..] omitted)
-            yield return new Finding
-            {
-                Severity = "warning",
-                Check = "dns.search-list",
-                Object = local.Membership.NodeName,
-                Message = $"the host's search list is too long for musl and CNI containers, which do not get {string.Join(", ", omitted)}",
-                Remedy = "shorten the 'search' line of the host's resolv.conf, or use full names in those containers",
-            };
+            yield return DoctorChecks.DnsSearchList.Found(local.Membership.NodeName,
+                $"the host's search list is too long for musl and CNI containers, which do not get {string.Join(", ", omitted)}",
+                null, "shorten the 'search' line of the host's resolv.conf, or use full names in those containers");
     }
 
     public IEnumerable<Finding> Features() => features
         .Where(feature => feature is { Required: true, Present: false } && !local.IsWitness)
-        .Select(feature => new Finding
-        {
-            Severity = "error",
-            Check = "kernel.features",
-            Object = feature.Name,
-            Message = $"the kernel lacks the required feature {feature.Name}",
-            Remedy = feature.Otherwise,
-        });
+        .Select(feature => DoctorChecks.KernelFeatures.Found(feature.Name,
+            $"the kernel lacks the required feature {feature.Name}", null, feature.Otherwise));
 
     public IEnumerable<Finding> Forwarding()
     {
         var inherited = Overlay.Overlay.ForwardingSysctls.Where(sysctls.IsInherited).Select(name => name.Replace('/', '.')).ToList();
         if (options.InheritedForwarding != InheritedForwarding.Warn || inherited.Count == 0)
             yield break;
-        yield return new Finding
-        {
-            Severity = "warning",
-            Check = "host.forwarding",
-            Object = string.Join(", ", inherited),
-            Message = "IP forwarding is on for all traffic, so this host may route between its interfaces for anyone",
-            Evidence = "forwarding was on before OverlayNet was upgraded; the earlier release or another program turned it on",
-            Remedy = "set firewall.inheritedForwarding in overlaynetd.yaml and reload overlaynetd: 'keep' if this host is a router or " +
-                "runs Docker, podman or libvirt; otherwise 'restrict'",
-        };
+        yield return DoctorChecks.HostForwarding.Found(string.Join(", ", inherited),
+            "IP forwarding is on for all traffic, so this host may route between its interfaces for anyone",
+            "forwarding was on before OverlayNet was upgraded; the earlier release or another program turned it on",
+            "set firewall.inheritedForwarding in overlaynetd.yaml and reload overlaynetd: 'keep' if this host is a router or " +
+                "runs Docker, podman or libvirt; otherwise 'restrict'");
     }
 }

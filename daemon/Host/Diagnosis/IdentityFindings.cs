@@ -14,92 +14,48 @@ internal sealed class IdentityFindings(NodeContext local, DaemonOptions options,
     {
         var membership = local.Membership;
         if (session?.Refusal is { } refusal)
-            yield return new Finding
-            {
-                Severity = "error",
-                Check = "identity.copy",
-                Object = membership.NodeName,
-                Message = refusal.Message,
-                Remedy = refusal.Remedy,
-            };
+            yield return DoctorChecks.IdentityCopy.Found(membership.NodeName, refusal.Message, null, refusal.Remedy);
         if (heartbeat.Rejection is { Code: ErrorCodes.NodeUnadmitted } unadmitted)
         {
-            yield return new Finding
-            {
-                Severity = "error",
-                Check = "identity.unadmitted",
-                Object = membership.NodeName,
-                Message = unadmitted.Message,
-                Remedy = unadmitted.Remedy,
-            };
+            yield return DoctorChecks.IdentityUnadmitted.Found(membership.NodeName, unadmitted.Message, null,
+                unadmitted.Remedy);
         }
         else if (heartbeat.IsNodeRemoved)
         {
-            yield return new Finding
-            {
-                Severity = "error",
-                Check = "identity.removed",
-                Object = membership.NodeName,
-                Message = "this node was removed from the cluster, so the managers refuse it",
-                Remedy = "run 'overlaynet leave --force' on this host, then 'overlaynet join' to add it again",
-            };
+            yield return DoctorChecks.IdentityRemoved.Found(membership.NodeName,
+                "this node was removed from the cluster, so the managers refuse it", null,
+                "run 'overlaynet leave --force' on this host, then 'overlaynet join' to add it again");
         }
         if (session?.CopyAt is { } at)
         {
-            yield return new Finding
-            {
-                Severity = "warning",
-                Check = "identity.copied",
-                Object = membership.NodeName,
-                Message = $"another host, at {at}, uses a copy of this node's state directory and so has the same identity; " +
+            yield return DoctorChecks.IdentityCopied.Found(membership.NodeName,
+                $"another host, at {at}, uses a copy of this node's state directory and so has the same identity; " +
                     "the managers refuse that host, and this node is not affected",
-                Remedy = "on the cloned host, run 'overlaynet leave' and then 'overlaynet join' to give it its own identity",
-            };
+                null, "on the cloned host, run 'overlaynet leave' and then 'overlaynet join' to give it its own identity");
         }
         if (session?.Problem is { } unmet)
         {
-            yield return new Finding
-            {
-                Severity = "error",
-                Check = "identity.place",
-                Object = membership.NodeName,
-                Message = "the change of node name or address was not applied, " +
+            yield return DoctorChecks.IdentityPlace.Found(membership.NodeName,
+                "the change of node name or address was not applied, " +
                     $"so this node is still {membership.NodeName} at {membership.Address}: {unmet}",
-                Remedy = "set node.name and node.address to values that no other node uses, and restart the daemon",
-            };
+                null, "set node.name and node.address to values that no other node uses, and restart the daemon");
         }
         if (local.Follower.Current.Nodes.GetValueOrDefault(membership.NodeId)?.Dc is { } dc && (options.GivenDc ?? dc) != dc)
         {
-            yield return new Finding
-            {
-                Severity = "warning",
-                Check = "identity.dc",
-                Object = membership.NodeName,
-                Message = $"the setting node.dc is {options.GivenDc}, but applies only at init and join; this node is in {dc}",
-                Remedy = $"remove the setting, or run 'overlaynet cluster rename-dc --from {dc} {options.GivenDc}' on a manager",
-            };
+            yield return DoctorChecks.IdentityDc.Found(membership.NodeName,
+                $"the setting node.dc is {options.GivenDc}, but applies only at init and join; this node is in {dc}", null,
+                $"remove the setting, or run 'overlaynet cluster rename-dc --from {dc} {options.GivenDc}' on a manager");
         }
         if (options.AdvertiseAddress is { } advertised && !advertised.Equals(membership.Address))
         {
-            yield return new Finding
-            {
-                Severity = "warning",
-                Check = "host.nat",
-                Object = membership.NodeName,
-                Message = $"the setting node.advertiseAddress is {advertised}, but this node still advertises {membership.Address}",
-                Remedy = "use an address of the same IP version; demote a manager that runs etcd, and promote it once it has the address",
-            };
+            yield return DoctorChecks.HostNat.Found(membership.NodeName,
+                $"the setting node.advertiseAddress is {advertised}, but this node still advertises {membership.Address}", null,
+                "use an address of the same IP version; demote a manager that runs etcd, and promote it once it has the address");
         }
         if (!RouteAddresses.HostHas(membership.HostAddress))
         {
-            yield return new Finding
-            {
-                Severity = "error",
-                Check = "host.underlay",
-                Object = membership.HostAddress.ToString(),
-                Message = LostAddress.Message,
-                Remedy = LostAddress.Remedy(membership.NodeName, membership.Role, local.Follower.Current.Managers.Count()),
-            };
+            yield return DoctorChecks.HostUnderlay.Found(membership.HostAddress.ToString(), LostAddress.Message, null,
+                LostAddress.Remedy(membership.NodeName, membership.Role, local.Follower.Current.Managers.Count()));
         }
     }
 
@@ -109,7 +65,7 @@ internal sealed class IdentityFindings(NodeContext local, DaemonOptions options,
         var findings = All().ToList();
         if (findings.Count == 0)
             yield break;
-        var errors = findings.Where(finding => finding.Severity == "error").ToList();
+        var errors = findings.Where(finding => finding.Severity == Severity.Error).ToList();
         yield return new PartStatus
         {
             Name = "identity",

@@ -7,19 +7,11 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// <param name="Key">The setting, such as <c>metrics.listen</c>.</param>
 internal sealed record ListenerFailure(string Key, IPEndPoint Address, string Reason)
 {
-    public const string Check = "daemon.listeners";
+    public static readonly DoctorCheck Check = DoctorChecks.DaemonListeners;
 
     public PartStatus Part => new() { Name = Key, Ok = false, LastError = $"cannot listen on {Address}: {Reason}", Detail = Remedy };
 
-    public Finding Finding => new()
-    {
-        Severity = "error",
-        Check = Check,
-        Object = Key,
-        Message = $"cannot listen on {Address}",
-        Evidence = Reason,
-        Remedy = Remedy,
-    };
+    public Finding Finding => Check.Found(Key, $"cannot listen on {Address}", Reason, Remedy);
 
     private string Remedy => $"set {Key} to a free port on an address of this host (see 'ss -ltnp'), then restart the daemon";
 }

@@ -32,17 +32,11 @@ internal static class LoopHealth
     }
 
     internal static IEnumerable<Finding> Examine(IReadOnlyList<LoopStatus> loops, DateTimeOffset now) =>
-        loops.Where(loop => IsRecent(loop, now)).Select(loop => new Finding
-        {
-            Severity = "warning",
-            Check = "daemon.loops",
-            Object = loop.Name,
-            Message = string.Create(CultureInfo.InvariantCulture,
+        loops.Where(loop => IsRecent(loop, now)).Select(loop => DoctorChecks.DaemonLoops.Found(loop.Name,
+            string.Create(CultureInfo.InvariantCulture,
                 $"a background task of the daemon has failed {loop.Failures} times, " +
                     $"most recently {(now - loop.LastFailureAt!.Value).TotalSeconds:0} s ago; the daemon retries it"),
-            Evidence = loop.LastError,
-            Remedy = "fix the cause of the reported error; the daemon's log has the details (journalctl -u overlaynetd)",
-        });
+            loop.LastError, "fix the cause of the reported error; the daemon's log has the details (journalctl -u overlaynetd)"));
 
     private static bool IsRecent(LoopStatus loop, DateTimeOffset now) => loop.LastFailureAt is { } at && now - at < Recent;
 }

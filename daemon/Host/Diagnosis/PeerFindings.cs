@@ -55,17 +55,12 @@ internal sealed class PeerFindings(NodeContext local, PeerProber prober)
             || service.Peering.Remotes.All(other => PeeringRules.ExportOf(snapshot, other) is null)
         let isImport = service.Peering!.Imported
         where !isImport || remote is { Idle: not true, Unknown: false }
-        select new Finding
-        {
-            Severity = isImport ? "error" : "warning",
-            Check = isImport ? "service.down" : "peer.failover",
-            Object = service.Name,
-            Message = $"service {service.Name} {(isImport ? "is down" : "cannot fail over")}: " +
+        select (isImport ? DoctorChecks.ServiceDown : DoctorChecks.PeerFailover).Found(service.Name,
+            $"service {service.Name} {(isImport ? "is down" : "cannot fail over")}: " +
                 $"service {remote.Export} of peer cluster {remote.Peer} " +
                 (PeeringRules.ExportOf(snapshot, remote) is null ? (isImport ? "is no longer exported" : "is not exported to this cluster")
                     : backends.Count > 0 ? "has too few healthy backends (panic mode)" : "has no reachable backend"),
-            Remedy = $"check 'overlaynet peer ls', and run 'overlaynet doctor' in cluster {remote.Peer}",
-        };
+            null, $"check 'overlaynet peer ls', and run 'overlaynet doctor' in cluster {remote.Peer}");
 
     /// <summary>Ports of imported and failover services that the peer's export does not have.</summary>
     internal static IEnumerable<Finding> OfPorts(Snapshot snapshot) =>
@@ -75,15 +70,10 @@ internal sealed class PeerFindings(NodeContext local, PeerProber prober)
         where export is not null
         let missing = ImportSettings.MissingPorts(service, export)
         where missing.Count > 0
-        select new Finding
-        {
-            Severity = "warning",
-            Check = "peer.ports",
-            Object = service.Name,
-            Message = $"service {service.Name} cannot reach peer cluster {remote.Peer} on port " +
+        select DoctorChecks.PeerPorts.Found(service.Name,
+            $"service {service.Name} cannot reach peer cluster {remote.Peer} on port " +
                 $"{string.Join(", ", missing.Select(ImportSettings.SpecOf))}: {remote.Export} exports {string.Join(", ", export.Ports)}",
-            Remedy = "use the same target ports in both clusters, with 'overlaynet service update --port'",
-        };
+            null, "use the same target ports in both clusters, with 'overlaynet service update --port'");
 
     private static bool IsDown(Snapshot snapshot, string name) =>
         snapshot.PeerNamed(name) is { } peer && snapshot.HealthOf(HealthEntry.Peer, peer.Id)?.State == HealthState.Down;
@@ -100,54 +90,34 @@ internal sealed class PeerFindings(NodeContext local, PeerProber prober)
         where mtu < OverlayMtu.MinIPv6 && snapshot.Services.Values.Any(service => PeeringRules.Concerns(service, peer.Name)
             && snapshot.Networks[service.NetworkId].Subnet6 is not null
             && (service.Ports.Count == 0 || service.Ports.Any(port => port.Protocol == PortProtocol.Udp)))
-        select new Finding
-        {
-            Severity = "warning",
-            Check = "peer.mtu",
-            Object = peer.Name,
-            Message = $"the path MTU to peer cluster {peer.Name} leaves {mtu} bytes, less than the {OverlayMtu.MinIPv6} that IPv6 needs: " +
+        select DoctorChecks.PeerMtu.Found(peer.Name,
+            $"the path MTU to peer cluster {peer.Name} leaves {mtu} bytes, less than the {OverlayMtu.MinIPv6} that IPv6 needs: " +
                 "larger UDP datagrams over IPv6 are lost; TCP and IPv4 are not affected",
-            Remedy = "raise the MTU between the clusters to 1420 (1440 if the hosts use IPv6), or let IP fragments pass",
-        };
+            null, "raise the MTU between the clusters to 1420 (1440 if the hosts use IPv6), or let IP fragments pass");
 
     private static IEnumerable<Finding> Of(PeerReport peer)
     {
         if (peer.Silence is { Refused: true } refusal)
-            yield return new Finding
-            {
-                Severity = "warning",
-                Check = "peer.silent",
-                Object = peer.Name,
-                Message = "the peer cluster's managers answer, but the clusters do not trust each other: the peering was removed there, " +
+            yield return DoctorChecks.PeerSilent.Found(peer.Name,
+                "the peer cluster's managers answer, but the clusters do not trust each other: the peering was removed there, " +
                     "or one of them was restored or rolled back to before its current secret",
-                Evidence = refusal.Reason,
-                Remedy = "to end the peering, use 'overlaynet peer rm'; to keep it, use 'overlaynet peer token create' in the peer " +
+                refusal.Reason,
+                "to end the peering, use 'overlaynet peer rm'; to keep it, use 'overlaynet peer token create' in the peer " +
                     $"cluster (with --renew if it lists this one) and 'overlaynet peer update --token TOKEN {peer.Name}' here, " +
-                    "or restore a backup that has the current peering",
-            };
+                    "or restore a backup that has the current peering");
         else if (peer.Silence is { } silence)
-            yield return new Finding
-            {
-                Severity = "warning",
-                Check = "peer.silent",
-                Object = peer.Name,
-                Message = "the peer cluster's managers have been unreachable since " +
+            yield return DoctorChecks.PeerSilent.Found(peer.Name,
+                "the peer cluster's managers have been unreachable since " +
                     $"{DateTimeOffset.FromUnixTimeMilliseconds(silence.SinceUnixMs):u}; imported services keep their last known backends",
-                Evidence = silence.Reason,
-                Remedy = "allow TCP to the API port between the managers of both clusters; if they have moved, use 'overlaynet peer " +
+                silence.Reason,
+                "allow TCP to the API port between the managers of both clusters; if they have moved, use 'overlaynet peer " +
                     $"update --address HOST {peer.Name}'; if the peer cluster no longer exists: " +
-                    $"overlaynet peer rm {peer.Name}",
-            };
+                    $"overlaynet peer rm {peer.Name}");
         if (Lost(peer) is [_, ..] nodes)
-            yield return new Finding
-            {
-                Severity = "error",
-                Check = "peer.path",
-                Object = peer.Name,
-                Message = $"cannot reach {string.Join(", ", nodes)} in peer cluster {peer.Name}, so backends there get no connections",
-                Remedy = "allow the two WireGuard UDP ports (tunnel.port and tunnel.port + 1) between the clusters, " +
-                    $"or add the label {Peer.GatewayLabel}=true to a node that both sides can reach",
-            };
+            yield return DoctorChecks.PeerPath.Found(peer.Name,
+                $"cannot reach {string.Join(", ", nodes)} in peer cluster {peer.Name}, so backends there get no connections", null,
+                "allow the two WireGuard UDP ports (tunnel.port and tunnel.port + 1) between the clusters, " +
+                    $"or add the label {Peer.GatewayLabel}=true to a node that both sides can reach");
     }
 
     private static List<string> Lost(PeerReport peer) =>

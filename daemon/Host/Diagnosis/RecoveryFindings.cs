@@ -43,16 +43,10 @@ internal sealed class RecoveryFindings(
     {
         Name = finding.Check.Split('.')[0],
         Revision = revision,
-        Ok = finding.Severity != "error",
-        Detail = finding.Severity == "error" ? "" : $"{finding.Message}; {finding.Remedy}",
-        LastError = finding.Severity == "error" ? $"{finding.Message}; {finding.Remedy}" : null,
+        Ok = finding.Severity != Severity.Error,
+        Detail = finding.Severity == Severity.Error ? "" : $"{finding.Message}; {finding.Remedy}",
+        LastError = finding.Severity == Severity.Error ? $"{finding.Message}; {finding.Remedy}" : null,
     });
-
-    private static Finding Error(string check, string name, string message, string remedy) =>
-        new() { Severity = "error", Check = check, Object = name, Message = message, Remedy = remedy };
-
-    private static Finding Warning(string check, string name, string message, string remedy) =>
-        Error(check, name, message, remedy) with { Severity = "warning" };
 
     /// <summary>The managers cannot use this node's certificate.</summary>
     private Finding? Lockout()
@@ -60,13 +54,14 @@ internal sealed class RecoveryFindings(
         var (role, end) = (identity.Membership.Role, identity.Certificate.NotAfter.ToUniversalTime());
         var other = directory.Recent.All.Where(node => node.OtherAuthoritySince is not null).MaxBy(node => node.OtherAuthoritySince);
         if (end < local.Time.GetUtcNow())
-            return Error("certificate.expired", Name, $"this node's certificate expired at {end:u}", Renewal(other?.Address));
+            return DoctorChecks.CertificateExpired.Found(Name, $"this node's certificate expired at {end:u}", null,
+                Renewal(other?.Address));
         var isOutdated = manager is { IsWorking: true }
             ? other?.OtherAuthoritySince > identity.Authorities.Max(authority => authority.NotBefore)
             : local.Follower.Stale || heartbeat.Trouble is not null;
-        return other is null || !isOutdated ? null : Error("certificate.authority", Name,
+        return other is null || !isOutdated ? null : DoctorChecks.CertificateAuthority.Found(Name,
             $"the manager at {other.Address.Authority} has another CA than this node, after a restore or rollback across a CA rotation",
-            Rejoin.Remedy(role, other.Address.Authority));
+            null, Rejoin.Remedy(role, other.Address.Authority));
     }
 
     /// <param name="working">Another manager that works; null: none was found.</param>
@@ -86,20 +81,20 @@ internal sealed class RecoveryFindings(
     /// <summary>Renewal begins when a third of the validity is left, so it has been failing for some time.</summary>
     private Finding? Expiry() =>
         identity.Certificate.NotAfter - local.Time.GetUtcNow() > CertificateAuthority.LifeOf(identity.Certificate) / 10 ? null
-            : Warning("certificate.expiring", Name,
+            : DoctorChecks.CertificateExpiring.Found(Name,
                 $"this node's certificate expires at {identity.Certificate.NotAfter.ToUniversalTime():u} and has not been renewed",
-                "restore the connection to a majority of the managers; the node then renews it by itself");
+                null, "restore the connection to a majority of the managers; the node then renews it by itself");
 
-    private Finding? Report() => local.Follower.ReportRejection is not { } reason ? null : Error("recovery.waiting", Name,
+    private Finding? Report() => local.Follower.ReportRejection is not { } reason ? null : DoctorChecks.RecoveryWaiting.Found(Name,
         $"this node gets no updates, because the managers reject the report of its containers: {reason}",
-        "upgrade the managers to this node's release; if they run it, stop the containers with the largest labels on this node");
+        null, "upgrade the managers to this node's release; if they run it, stop the containers with the largest labels on this node");
 
     private Finding? Departing() =>
         Known.Nodes.IsEmpty || Known.Nodes.GetValueOrDefault(identity.Membership.NodeId)?.Role == NodeRole.Manager
         || manager is not { Store.HasFiles: true, StoreProblem: null } ? null
-            : Warning("store.departing", Name,
+            : DoctorChecks.StoreDeparting.Found(Name,
                 "this node is no longer a manager, and keeps its store until the other managers have a quorum without it",
-                "keep this host running; if this persists, see 'overlaynet node ls --managers' for the manager that is missing");
+                null, "keep this host running; if this persists, see 'overlaynet node ls --managers' for the manager that is missing");
 
     private Finding? Store(ManagerPart own, bool joinsAgain)
     {
@@ -107,8 +102,8 @@ internal sealed class RecoveryFindings(
             return own.Compaction.Finding;
         var state = local.Events.StateDirectory;
         var disk = StateDisk.Problem(state);
-        return Error("store.unavailable", Name, $"this manager has no working store: {disk ?? problem}",
-            disk is not null ? StateDisk.Remedy(state)
+        return DoctorChecks.StoreUnavailable.Found(Name, $"this manager has no working store: {disk ?? problem}",
+            null, disk is not null ? StateDisk.Remedy(state)
             : joinsAgain ? "repair this node's certificate or membership first"
             : !own.Store.IsExternal && !RouteAddresses.HostHas(identity.Membership.HostAddress) ? WithoutAddress(own)
             : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot, " +
@@ -158,7 +153,7 @@ internal sealed class RecoveryFindings(
     private IEnumerable<Finding> OfCluster(ManagerPart own)
     {
         if (own.Backups.Failure is { } failure)
-            yield return Warning("backup.failed", Name, failure, "fix the cause; the manager tries again every minute");
+            yield return DoctorChecks.BackupFailed.Found(Name, failure, null, "fix the cause; the manager tries again every minute");
         if (own.Registry is not { } registry || !own.IsWorking)
             yield break;
         if (own.Rollback.WaitsFor(registry) is [_, ..] newer)
@@ -167,34 +162,36 @@ internal sealed class RecoveryFindings(
         {
             if (Known.Nodes.GetValueOrDefault(probed.UntrustedId ?? "") is not { Name: var name, Role: var role })
                 continue;
-            Func<string, string, string, string, Finding> expired = role == NodeRole.Manager ? Error : Warning;
             yield return probed.HasExpired
-                ? expired("certificate.expired", name, $"the certificate of node {name} has expired", "see 'overlaynet status' there")
-                : Error("certificate.authority", name, $"node {name} has another CA; it or this manager went back to before a CA rotation",
-                    "if this manager did, start no containers and restore a backup from after the rotation; " +
+                ? DoctorChecks.CertificateExpired.Found(name, $"the certificate of node {name} has expired", null,
+                    "see 'overlaynet status' there")
+                    .WarningIf(role != NodeRole.Manager)
+                : DoctorChecks.CertificateAuthority.Found(name,
+                    $"node {name} has another CA; it or this manager went back to before a CA rotation",
+                    null, "if this manager did, start no containers and restore a backup from after the rotation; " +
                     $"without one, or if the node did, see 'overlaynet status' on {name}");
         }
         if (registry.Nodes.WaitingFor is [_, ..] waiting)
             yield return Waiting(registry, waiting);
         foreach (var node in Known.Nodes.Values.Where(node => node.Unadmitted))
-            yield return Error("recovery.unadmitted", node.Name,
+            yield return DoctorChecks.RecoveryUnadmitted.Found(node.Name,
                 $"node {node.Name} lost its membership in a restore or rollback; its containers keep their traffic, but it gets no updates",
-                "readmit it with the 'overlaynet join' command that 'overlaynet status' prints there; if it will not return, " +
+                null, "readmit it with the 'overlaynet join' command that 'overlaynet status' prints there; if it will not return, " +
                     $"run: overlaynet node rm --force {node.Name}");
         foreach (var finding in Known.Networks.Values.Where(network => network.Encrypted).SelectMany(WithoutWireGuard))
             yield return finding;
         foreach (var clash in NodeAddressClashes.Of(Known))
-            yield return Warning("recovery.conflict", clash.Object, clash.Message, clash.Remedy);
+            yield return DoctorChecks.RecoveryConflict.Found(clash.Object, clash.Message, null, clash.Remedy).AsWarning();
         foreach (var node in Known.Managers.Where(node => node.Store == ManagerStores.Closed && node.Name != Name))
-            yield return Error("store.manager", node.Name, $"manager {node.Name} has no working store, so it does not vote",
-                "see 'overlaynet status' there");
+            yield return DoctorChecks.StoreManager.Found(node.Name, $"manager {node.Name} has no working store, so it does not vote",
+                null, "see 'overlaynet status' there");
     }
 
     private Finding RolledBack(IReadOnlyList<string> newer)
     {
         var names = string.Join(' ', newer);
-        return Error("recovery.rolled-back", Name, "this manager's cluster state is older than that of other nodes",
-            ProbedNode.ViewsOf(directory.Recent.All).FirstOrDefault(view => view.HasData && newer.Contains(view.Node)) is { } running
+        return DoctorChecks.RecoveryRolledBack.Found(Name, "this manager's cluster state is older than that of other nodes",
+            null, ProbedNode.ViewsOf(directory.Recent.All).FirstOrDefault(view => view.HasData && newer.Contains(view.Node)) is { } running
                 ? $"manager {running.Node} has newer data; if this persists, 'overlaynet status' there names the repair"
                 : $"start the managers {names}; if they are lost for good, run: overlaynet recover --destroyed {names}");
     }
@@ -203,9 +200,9 @@ internal sealed class RecoveryFindings(
     private IEnumerable<Finding> WithoutWireGuard(Network network) =>
         from node in Known.DataNodes
         where node.Features.Count > 0 && NodeTunnel.Of(node) is null && Known.NodeEndpoint(node.Id, network.Id) is not null
-        select Error("tunnel.missing", network.Name,
+        select DoctorChecks.TunnelMissing.Found(network.Name,
             $"network {network.Name} is encrypted, and node {node.Name} has no WireGuard, so its containers are disconnected from it",
-            $"on {node.Name}, {EncryptionRules.WireGuardRemedy}, then restart its daemon; or, if the network's traffic may be " +
+            null, $"on {node.Name}, {EncryptionRules.WireGuardRemedy}, then restart its daemon; or, if the network's traffic may be " +
                 $"unencrypted, run: overlaynet network update --encrypted=false {network.Name}");
 
     private Finding Waiting(ClusterRegistry registry, IReadOnlyList<string> waiting)
@@ -218,9 +215,9 @@ internal sealed class RecoveryFindings(
         // A registry in SQLite has one manager, so it was restored in the place of the others.
         var replaced = string.Join(", ", silent[false].Intersect(Known.Managers.Select(node => node.Name))
             .Where(_ => manager!.Store.IsEmbedded));
-        return Error("recovery.waiting", string.Join(", ", waiting),
+        return DoctorChecks.RecoveryWaiting.Found(string.Join(", ", waiting),
             $"no addresses are allocated until these nodes have reported their containers: {string.Join(", ", waiting)}",
-            (running.Length == 0 ? "" : $"for those that are running ({running}), use 'overlaynet join --token TOKEN " +
+            null, (running.Length == 0 ? "" : $"for those that are running ({running}), use 'overlaynet join --token TOKEN " +
                 $"{HostPort.Format(identity.Membership.Address, identity.Membership.ApiPort)}' there, without 'leave'; ")
             + (replaced.Length == 0 ? "start any that are off" : $"keep the replaced managers ({replaced}) off; start other nodes")
             + " and see 'overlaynet status' there"
@@ -234,9 +231,11 @@ internal sealed class RecoveryFindings(
         from conflict in node.Conflicts ?? []
         where (node.Name == Name && conflict.Netns is not null) || conflict.IsRecent(local.Time.GetUtcNow().ToUnixTimeMilliseconds())
         where !IsResolved(node, conflict)
-        select conflict.Netns is null ? Warning("recovery.conflict", conflict.Object, conflict.Message, conflict.Remedy)
-            : node.Name == Name ? Error("recovery.conflict", conflict.Object, conflict.Message, conflict.Remedy)
-            : Warning("recovery.conflict", conflict.Object, conflict.Message, $"see 'overlaynet status' on {node.Name}");
+        select conflict.Netns is null
+            ? DoctorChecks.RecoveryConflict.Found(conflict.Object, conflict.Message, null, conflict.Remedy).AsWarning()
+            : node.Name == Name ? DoctorChecks.RecoveryConflict.Found(conflict.Object, conflict.Message, null, conflict.Remedy)
+            : DoctorChecks.RecoveryConflict.Found(conflict.Object, conflict.Message, null, $"see 'overlaynet status' on {node.Name}")
+                .AsWarning();
 
     private bool IsResolved(Node node, RestoreConflict conflict) => conflict.Netns is not { } netns
         ? conflict.NetworkId is { } network && !Known.Networks.ContainsKey(network)

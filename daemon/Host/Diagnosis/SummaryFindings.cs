@@ -16,14 +16,15 @@ internal static class SummaryFindings
         where entry.State != HealthState.Ok && (now - entry.Since)?.Duration() >= DelayOf(entry)
         select new Finding
         {
-            Severity = entry.State == HealthState.Down && !summary.Stale ? "error" : "warning",
-            Check = entry.Check ?? "health.unknown",
+            Severity = entry.State == HealthState.Down && !summary.Stale ? Severity.Error : Severity.Warning,
+            Check = entry.Check ?? DoctorChecks.HealthUnknown.Id,
             Object = entry.Name,
             Message = $"{(entry.Kind == HealthEntry.Vip ? "floating VIP" : entry.Kind)} {entry.Name} is " +
                 $"{(entry.State == HealthState.Unknown ? "in an unknown state" : entry.State.ToString().ToLowerInvariant())}: {entry.Reason}",
             Evidence = $"{(entry.Network is null ? "" : $"on network {entry.Network}, ")}since {entry.Since:u}" +
                 (summary.Stale ? $"; the health summary is stale, because {summary.StaleReason}" : ""),
             Remedy = RemedyOf(entry),
+            About = entry.Kind == HealthEntry.Node ? [Subjects.Node(entry.Name)] : null,
         };
 
     private static TimeSpan DelayOf(HealthEntry entry) => entry switch
@@ -35,11 +36,12 @@ internal static class SummaryFindings
 
     private static string RemedyOf(HealthEntry entry) => entry.Kind switch
     {
-        _ when entry.Check == Registry.ServiceHealth.PathCheck => "run 'overlaynet doctor' on those nodes",
+        _ when entry.Check == DoctorChecks.ServicePath.Id => "run 'overlaynet doctor' on those nodes",
         HealthEntry.Service => $"see 'overlaynet service backends --network {entry.Network} {entry.Name}' and 'overlaynet events " +
             "--cluster'; then start the servers, or remove the service if it is no longer needed",
-        _ when entry.Check == "vip.silent" => "check the switch ports and VLANs of its nodes, and that VRRP passes between them",
-        HealthEntry.Vip when entry.Check == "vip.service" =>
+        _ when entry.Check == DoctorChecks.VipSilent.Id =>
+            "check the switch ports and VLANs of its nodes, and that VRRP passes between them",
+        HealthEntry.Vip when entry.Check == DoctorChecks.VipService.Id =>
             $"repair that service, or forward to another service or port with 'overlaynet vip update {entry.Name}'",
         HealthEntry.Vip => $"run 'overlaynet vip explain {entry.Name}' on each of its nodes, and fix the cause that it names",
         HealthEntry.Peer => $"check 'overlaynet peer ls', and run 'overlaynet doctor' in cluster {entry.Name}",

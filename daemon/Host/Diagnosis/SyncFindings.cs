@@ -38,56 +38,38 @@ internal sealed class SyncFindings(NodeContext local, Heartbeat heartbeat, Recon
         var snapshot = local.Follower.Current;
         if (local.Follower.Silent > SummaryView.ManagerTimeout && !heartbeat.IsNodeRemoved)
         {
-            yield return new Finding
-            {
-                Severity = "error",
-                Check = "registry.lag",
-                Object = string.Join(", ", local.Membership.Managers),
-                Message = "no manager has responded " +
+            yield return DoctorChecks.RegistryLag.Found(string.Join(", ", local.Membership.Managers),
+                "no manager has responded " +
                     $"{(local.Follower.SinceContact is { } s ? $"for {s.TotalSeconds:0} s" : "since startup")}; " +
                     $"this node is running on its cached cluster state (revision {snapshot.Revision})",
-                Remedy = $"check that the managers are running and that their API port (TCP) is reachable from this node; {MovedManagers}",
-            };
+                null,
+                $"check that the managers are running and that their API port (TCP) is reachable from this node; {MovedManagers}")
+                .Concerning(Subjects.Managers);
         }
         else if (local.Follower.Stale)
         {
             var released = snapshot.Vips.Values.Where(vip => vip is { Mode: FloatingVipMode.Fenced, StoreLoss: StoreLoss.Release })
                 .Select(vip => vip.Name).Order(StringComparer.Ordinal).ToList();
-            yield return new Finding
-            {
-                Severity = "error",
-                Check = "registry.majority",
-                Object = string.Join(", ", local.Membership.Managers),
-                Message = "the managers have lost their majority, so changes are refused and new containers cannot attach",
-                Evidence = released.Count > 0 ? $"these floating VIPs go down without a majority: {string.Join(", ", released)}" : null,
-                Remedy = "start the managers that 'overlaynet node ls --managers' lists as unreachable; if they are lost for good, " +
-                    "see 'overlaynet recover --help'",
-            };
+            yield return DoctorChecks.RegistryMajority.Found(string.Join(", ", local.Membership.Managers),
+                "the managers have lost their majority, so changes are refused and new containers cannot attach",
+                released.Count > 0 ? $"these floating VIPs go down without a majority: {string.Join(", ", released)}" : null,
+                "start the managers that 'overlaynet node ls --managers' lists as unreachable; if they are lost for good, " +
+                    "see 'overlaynet recover --help'");
         }
         if (snapshot.Revision - reconciler.AppliedRevision > 0)
         {
-            yield return new Finding
-            {
-                Severity = "warning",
-                Check = "registry.lag",
-                Object = local.Membership.NodeName,
-                Message = $"this node has received revision {snapshot.Revision} of the cluster state " +
+            yield return DoctorChecks.RegistryLag.Found(local.Membership.NodeName,
+                $"this node has received revision {snapshot.Revision} of the cluster state " +
                     $"but has applied only revision {reconciler.AppliedRevision}",
-                Evidence = reconciler.Last.Errors.Count > 0 ? string.Join("; ", reconciler.Last.Errors.Values) : null,
-            };
+                reconciler.Last.Errors.Count > 0 ? string.Join("; ", reconciler.Last.Errors.Values) : null, null).AsWarning();
         }
         foreach (var (id, error) in reconciler.Last.Errors)
         {
-            yield return new Finding
-            {
-                Severity = "error",
-                Check = "registry.lag",
-                Object = snapshot.Networks.GetValueOrDefault(id)?.Name
+            yield return DoctorChecks.RegistryLag.Found(snapshot.Networks.GetValueOrDefault(id)?.Name
                     ?? snapshot.Endpoints.GetValueOrDefault(id)?.Name ?? (id.Length > 0 ? id : local.Membership.NodeName),
-                Message = "this part of the cluster's configuration could not be applied on this node",
-                Evidence = error,
-                Remedy = "fix the reported error; the daemon retries every few seconds, and 'overlaynet status' shows the latest errors",
-            };
+                "this part of the cluster's configuration could not be applied on this node", error,
+                "fix the reported error; the daemon retries every few seconds, and 'overlaynet status' shows the latest errors")
+                .Concerning(snapshot.Networks.TryGetValue(id, out var network) ? [Subjects.Network(network.Name)] : []);
         }
     }
 
@@ -96,37 +78,22 @@ internal sealed class SyncFindings(NodeContext local, Heartbeat heartbeat, Recon
         .Select(group => group.Key ? PendingRemovals([.. group]) : PendingEndpoints([.. group]));
 
     public IEnumerable<Finding> DesiredState() =>
-        plane.Observe(reconciler.ReadInput()).Select(difference => new Finding
-        {
-            Severity = "error",
-            Check = $"desired-state.{difference.Part}",
-            Object = difference.Object,
-            Message = difference.Difference,
-            Remedy = "wait a few seconds for the daemon to repair this; if it recurs, " +
-                "find the program on this host that changes the network configuration",
-        });
+        plane.Observe(reconciler.ReadInput()).Select(difference =>
+        (difference.Part == "vip" ? DoctorChecks.DesiredStateVip : DoctorChecks.DesiredStateOverlay).Found(difference.Object,
+            difference.Difference, null, "wait a few seconds for the daemon to repair this; if it recurs, " +
+                "find the program on this host that changes the network configuration").Concerning(Subjects.Network(difference.Object)));
 
-    private static Finding PendingRemovals(List<PendingChange> pending) => new()
-    {
-        Severity = "error",
-        Check = "withdrawals.pending",
-        Object = NamesOf(pending),
-        Message = $"{(pending.Count == 1 ? "a stopped container is" : $"{pending.Count} stopped containers are")} still registered " +
+    private static Finding PendingRemovals(List<PendingChange> pending) => DoctorChecks.WithdrawalsPending.Found(NamesOf(pending),
+        $"{(pending.Count == 1 ? "a stopped container is" : $"{pending.Count} stopped containers are")} still registered " +
             "with the managers, so other nodes keep sending traffic to dead endpoints",
-        Evidence = pending[0].Refusal,
-        Remedy = "restore the connection to the managers, or remove the endpoint on a manager: overlaynet endpoint rm NAME",
-    };
+        pending[0].Refusal,
+        "restore the connection to the managers, or remove the endpoint on a manager: overlaynet endpoint rm NAME")
+        .Concerning(pending.Select(entry => Subjects.Endpoint(entry.Name)));
 
-    private static Finding PendingEndpoints(List<PendingChange> pending) => new()
-    {
-        Severity = "error",
-        Check = "endpoints.pending",
-        Object = NamesOf(pending),
-        Message = $"{(pending.Count == 1 ? "a container" : $"{pending.Count} containers")} started or changed without a manager; " +
+    private static Finding PendingEndpoints(List<PendingChange> pending) => DoctorChecks.EndpointsPending.Found(NamesOf(pending),
+        $"{(pending.Count == 1 ? "a container" : $"{pending.Count} containers")} started or changed without a manager; " +
             "this is in effect on this node, but other nodes do not know it yet",
-        Evidence = pending[0].Refusal,
-        Remedy = "restore the connection to the managers; the node then reports the changes by itself",
-    };
+        pending[0].Refusal, "restore the connection to the managers; the node then reports the changes by itself");
 
     private static string NamesOf(List<PendingChange> pending) => string.Join(", ", pending.Take(MaxNames).Select(entry => entry.Name)) +
         (pending.Count > MaxNames ? $" and {pending.Count - MaxNames} more" : "");

@@ -56,23 +56,23 @@ internal sealed class TunnelFindings(NodeContext local, TunnelKeys? tunnelKeys, 
     {
         var report = Report();
         if (tunnelKeys is null && local.Follower.Current.Networks.Values.FirstOrDefault(one => one.Encrypted) is { } network)
-            yield return Found("error", "tunnel.missing", network.Name,
+            yield return DoctorChecks.TunnelMissing.Found(network.Name,
                 "WireGuard is not available on this node, so it cannot attach containers to this encrypted network or serve the " +
                     "network's published ports",
-                EncryptionRules.WireGuardRemedy);
+                null, EncryptionRules.WireGuardRemedy);
         if (tunnelKeys is null && local.Follower.Current.Peers.Values.MinBy(peer => peer.Name) is { } other)
-            yield return Found("error", "tunnel.missing", other.Name,
+            yield return DoctorChecks.TunnelMissing.Found(other.Name,
                 "WireGuard is not available on this node, so it can neither use nor serve the services shared with this peer cluster",
-                EncryptionRules.WireGuardRemedy);
+                null, EncryptionRules.WireGuardRemedy);
         if (report is { Userspace: true, Peers.Count: > 0 })
-            yield return Found("warning", "tunnel.userspace", local.Membership.NodeName,
+            yield return DoctorChecks.TunnelUserspace.Found(local.Membership.NodeName,
                 "encryption runs in user space (wireguard-go), which uses about 60 times the CPU of an unencrypted network",
-                "use a kernel with WireGuard support");
+                null, "use a kernel with WireGuard support");
         foreach (var peer in Silent(report))
-            yield return Found("error", "tunnel.peer-silent", peer.Node,
+            yield return DoctorChecks.TunnelPeerSilent.Found(peer.Node,
                 $"no WireGuard handshake with {peer.Endpoint} (public key {peer.PublicKey}), " +
                     $"so encrypted networks cannot reach {peer.Node}",
-                $"allow UDP to {peer.Endpoint}, and from {peer.Node} to port {tunnelKeys!.Current.Active.Public.Port} on this node");
+                null, $"allow UDP to {peer.Endpoint}, and from {peer.Node} to port {tunnelKeys!.Current.Active.Public.Port} on this node");
     }
 
     /// <summary>This cluster's ready nodes. Another is a finding by itself, and a peer's node may be behind a gateway.</summary>
@@ -81,7 +81,4 @@ internal sealed class TunnelFindings(NodeContext local, TunnelKeys? tunnelKeys, 
 
     private IEnumerable<TunnelPeerReport> Silent(TunnelReport report) =>
         Expected(report).Where(peer => !peer.Connected);
-
-    private static Finding Found(string severity, string check, string @object, string message, string remedy) =>
-        new() { Severity = severity, Check = check, Object = @object, Message = message, Remedy = remedy };
 }

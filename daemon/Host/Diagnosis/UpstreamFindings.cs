@@ -8,7 +8,7 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// <summary>What <c>status</c> and <c>doctor</c> say when external names have no usable DNS server. Pure.</summary>
 internal static class UpstreamFindings
 {
-    public const string Check = "dns.no-upstream";
+    public static readonly DoctorCheck Check = DoctorChecks.DnsNoUpstream;
 
     /// <summary>The status of the DNS part, failed if there is an outage.</summary>
     public static PartStatus Apply(PartStatus dns, IReadOnlyList<DnsOutage> outages, Snapshot snapshot) => outages.Count == 0 || !dns.Ok
@@ -24,26 +24,17 @@ internal static class UpstreamFindings
     /// <summary>Lost redundancy: servers that answer only with errors, while others resolve their names.</summary>
     public static IEnumerable<Finding> OfRejecting(IEnumerable<IPEndPoint> rejecting, IReadOnlyList<DnsOutage> outages) =>
         from server in rejecting.Except(outages.SelectMany(outage => outage.Servers).Select(entry => entry.Server))
-        select new Finding
-        {
-            Severity = "warning",
-            Check = "dns.upstream",
-            Object = server.Address.ToString(),
-            Message = $"upstream DNS server {server.Address} answers only with errors; other servers resolve its names",
-            Evidence = "it rejects a query that it answered before",
-            Remedy = "check the server's access list and its own upstream servers, or remove it from dns.upstreams or dns.domains",
-        };
+        select DoctorChecks.DnsUpstream.Found(server.Address.ToString(),
+            $"upstream DNS server {server.Address} answers only with errors; other servers resolve its names",
+            "it rejects a query that it answered before",
+            "check the server's access list and its own upstream servers, or remove it from dns.upstreams or dns.domains");
 
-    private static Finding ToFinding(DnsOutage outage, Snapshot snapshot) => new()
-    {
-        Severity = "error",
-        Check = Check,
-        Object = outage.Domain.Length > 0 ? outage.Domain : "external names",
-        Message = Describe(outage, snapshot),
-        Remedy = outage.Servers.Any(entry => entry.Fault == UpstreamFault.Loop)
+    private static Finding ToFinding(DnsOutage outage, Snapshot snapshot) =>
+        Check.Found(outage.Domain.Length > 0 ? outage.Domain : "external names",
+        Describe(outage, snapshot), null,
+        outage.Servers.Any(entry => entry.Fault == UpstreamFault.Loop)
             ? $"let that server forward only {snapshot.ClusterDomain} to this node; it is then used again within 10 s"
-            : $"start or correct the server, or set {(outage.Domain.Length > 0 ? "dns.domains" : "dns.upstreams")} in overlaynetd.yaml",
-    };
+            : $"start or correct the server, or set {(outage.Domain.Length > 0 ? "dns.domains" : "dns.upstreams")} in overlaynetd.yaml");
 
     private static string Describe(DnsOutage outage, Snapshot snapshot) =>
         $"no usable upstream DNS server{(outage.Domain.Length > 0 ? $" for {outage.Domain}" : "")}: " + (outage.Servers.Count == 0

@@ -63,7 +63,7 @@ internal sealed class MemberReports
             ("recovery", _member.Recovery.All),
             ("host.underlay", Services.Host.Underlay),
             ("host.forwarding", Services.Host.Forwarding),
-            (UpstreamFindings.Check, () => UpstreamFindings.Of(dns.Outages, dns.DumpUpstreams().Count, local.Follower.Current)
+            (UpstreamFindings.Check.Id, () => UpstreamFindings.Of(dns.Outages, dns.DumpUpstreams().Count, local.Follower.Current)
                 .Concat(UpstreamFindings.OfRejecting(dns.RejectingUpstreams, dns.Outages))),
             ("dns.search-list", Services.Host.SearchDomains),
             ("tunnel", Services.Tunnel.All),
@@ -74,7 +74,7 @@ internal sealed class MemberReports
             ("clock.certificate", () => DiskAndClock.Clock(_options.State, local.Time.GetUtcNow())),
             ("withdrawals", _sync.PendingChanges),
             ("daemon.loops", LoopHealth.Examine),
-            (ListenerFailure.Check, () => listeners.Select(failure => failure.Finding)),
+            (ListenerFailure.Check.Id, () => listeners.Select(failure => failure.Finding)),
             ("docker", () => _member.Docker?.Examine(dockerPluginError) ?? []),
             ("podman", () => _member.Podman?.Examine() ?? []));
     }

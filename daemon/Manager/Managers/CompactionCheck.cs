@@ -27,7 +27,7 @@ internal sealed class CompactionCheck(TimeProvider time)
         var health = await store.HealthAsync(cancel);
         if (health.Detail.Contains("NOSPACE", StringComparison.Ordinal))
         {
-            Finding = Found("error", "the external etcd is out of space and refuses changes",
+            Finding = Found(Severity.Error, "the external etcd is out of space and refuses changes",
                 $"run 'etcdctl compact {health.Revision}', 'etcdctl defrag --cluster' and 'etcdctl alarm disarm', then {Flags}");
             return;
         }
@@ -37,9 +37,10 @@ internal sealed class CompactionCheck(TimeProvider time)
         if (health.Revision <= _oldest.Revision || await IsCompactedAsync(store, _oldest.Revision, cancel))
             _oldest = (health.Revision, time.GetTimestamp());
         Finding = time.GetElapsedTime(_oldest.SeenAt) > MaxRetention || (_oldest.Revision == 1 && health.Revision > ManyRevisions)
-            ? Found("warning", "the external etcd is not compacting its history, so it will fill up and refuse changes", Flags)
+            ? Found(Severity.Warning, "the external etcd is not compacting its history, so it will fill up and refuse changes", Flags)
             : _oldest.Revision == 1
-                ? Found("info", "the external etcd has never compacted its history; it needs auto-compaction", $"unless it has it, {Flags}")
+                ? Found(Severity.Info, "the external etcd has never compacted its history; it needs auto-compaction",
+                    $"unless it has it, {Flags}")
                 : null;
     }
 
@@ -57,5 +58,5 @@ internal sealed class CompactionCheck(TimeProvider time)
     }
 
     private static Finding Found(string severity, string message, string remedy) =>
-        new() { Severity = severity, Check = "store.compaction", Object = "etcd", Message = message, Remedy = remedy };
+        DoctorChecks.StoreCompaction.Found("etcd", message, null, remedy) with { Severity = severity };
 }

@@ -13,11 +13,11 @@ internal sealed record Assessment(HealthState State, string Reason, string? Chec
 
     public static Assessment Idle(string reason) => new(HealthState.Ok, reason, IsIdle: true);
 
-    public static Assessment Unknown(string reason, string? check = null) => new(HealthState.Unknown, reason, check);
+    public static Assessment Unknown(string reason, DoctorCheck? check = null) => new(HealthState.Unknown, reason, check?.Id);
 
-    public static Assessment Degraded(string reason, string check) => new(HealthState.Degraded, reason, check);
+    public static Assessment Degraded(string reason, DoctorCheck check) => new(HealthState.Degraded, reason, check.Id);
 
-    public static Assessment Down(string reason, string check) => new(HealthState.Down, reason, check);
+    public static Assessment Down(string reason, DoctorCheck check) => new(HealthState.Down, reason, check.Id);
 
     public static Assessment Unchanged(HealthRecord record) => new(record.State, record.Reason, record.Check, record.Idle);
 

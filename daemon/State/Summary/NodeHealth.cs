@@ -6,7 +6,6 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>The health of a node, and of its role as a manager. Pure.</summary>
 internal static class NodeHealth
 {
-    private const string SilentCheck = "node.silent", ManagerCheck = "manager.down";
     private static readonly Assessment JustJoined = Unknown("it has joined, but has not sent a heartbeat yet");
 
     public static Assessment Of(Snapshot snapshot, Node node, LiveNodes live)
@@ -16,21 +15,22 @@ internal static class NodeHealth
         {
             return isDrained ? Idle("drained, and sends no heartbeats")
                 : HasJustJoined(node) ? JustJoined
-                : node.State == NodeState.Down ? Down("it sends no heartbeats, and other nodes cannot reach it", SilentCheck)
-                : Unknown("it sends no heartbeats; its containers may still be serving", SilentCheck);
+                : node.State == NodeState.Down ? Down("it sends no heartbeats, and other nodes cannot reach it", DoctorChecks.NodeSilent)
+                : Unknown("it sends no heartbeats; its containers may still be serving", DoctorChecks.NodeSilent);
         }
         return live.ObservedBy(node) switch
         {
             { Starting: true } when snapshot.HealthOf(HealthEntry.Node, node.Id) is { State: HealthState.Degraded } before =>
                 Unchanged(before),
-            { FailedParts: [_, ..] parts } => Degraded($"its status has failed parts: {Limits.Shown(List(parts))}", "node.degraded"),
+            { FailedParts: [_, ..] parts } =>
+                Degraded($"its status has failed parts: {Limits.Shown(List(parts))}", DoctorChecks.NodeDegraded),
             _ => isDrained ? Idle("drained") : Ok("it sends heartbeats"),
         };
     }
 
     public static Assessment OfManager(Node node, LiveNodes live) =>
-        !live.Has(node) ? HasJustJoined(node) ? JustJoined : Down("it sends no heartbeats", ManagerCheck)
-        : node.Store == ManagerStores.Closed ? Down("its cluster database is not working, so it does not vote", ManagerCheck)
+        !live.Has(node) ? HasJustJoined(node) ? JustJoined : Down("it sends no heartbeats", DoctorChecks.ManagerDown)
+        : node.Store == ManagerStores.Closed ? Down("its cluster database is not working, so it does not vote", DoctorChecks.ManagerDown)
         : Ok("it serves the cluster database");
 
     private static bool HasJustJoined(Node node) => node is { State: NodeState.Ready, Features: [] };

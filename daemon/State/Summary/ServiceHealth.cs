@@ -6,8 +6,6 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>The health of a service, from its backends and its last record. Pure.</summary>
 internal static class ServiceHealth
 {
-    public const string PathCheck = "service.path";
-    private const string DownCheck = "service.down", BackendCheck = "service.backend";
     private const int MaxStartMinutes = 2, MaxStartMs = MaxStartMinutes * 60_000;
 
     public static Assessment Of(Snapshot snapshot, Service service, LiveNodes live, long nowUnixMs)
@@ -30,7 +28,7 @@ internal static class ServiceHealth
         }
         var failover = OfActiveRemote(snapshot, backends, active, live);
         if (!own.IsIdle && failover.State != HealthState.Down)
-            failover = Degraded($"failed over to peer cluster {active.Peer}: {own.Reason}", BackendCheck);
+            failover = Degraded($"failed over to peer cluster {active.Peer}: {own.Reason}", DoctorChecks.ServiceBackend);
         return failover with { LastBackend = own.LastBackend };
     }
 
@@ -55,10 +53,10 @@ internal static class ServiceHealth
         var last = LastBackend(snapshot, backends);
         var isOverdue = snapshot.HealthOf(HealthEntry.Service, backends.Service.Id) is { } before
             && (before.State == HealthState.Down || (before.State == HealthState.Unknown && now - before.SinceUnixMs > MaxStartMs));
-        Assessment NotReady(string reason) => isOverdue ? Down(reason, DownCheck) : Unknown(reason);
+        Assessment NotReady(string reason) => isOverdue ? Down(reason, DoctorChecks.ServiceDown) : Unknown(reason);
         var found = backends.All.Any(backend => backend.IsCandidate) ? OfCandidates(snapshot, backends, now)
-            : backends.All.Any(IsInService) ? Down("its remaining backends are stopping or paused", DownCheck)
-            : last is not null ? Down("it lost its last backend", DownCheck)
+            : backends.All.Any(IsInService) ? Down("its remaining backends are stopping or paused", DoctorChecks.ServiceDown)
+            : last is not null ? Down("it lost its last backend", DoctorChecks.ServiceDown)
             : backends.All.Any(backend => !backend.IsDrained) ? NotReady("its backends are starting, and none is ready yet")
             : backends.Unresolved.Any() ? NotReady(Unresolved(backends))
             : Idle(backends.All.Count > 0 ? "all backends are drained" : "no backends: it is new or was drained");
@@ -70,7 +68,8 @@ internal static class ServiceHealth
     {
         string Names(IEnumerable<string> ids) => List(ids.Distinct().Select(id => snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id));
         if (backends.Eligible.Where(one => live.CutOffFrom(one.Id).Any()).MinBy(one => one.Id, StringComparer.Ordinal) is { } external)
-            return Degraded($"backend {external.Name} fails its check from {Names(live.CutOffFrom(external.Id))}", BackendCheck);
+            return Degraded($"backend {external.Name} fails its check from {Names(live.CutOffFrom(external.Id))}",
+                DoctorChecks.ServiceBackend);
         if (!live.HasBrokenPaths || !snapshot.Networks.TryGetValue(backends.Service.NetworkId, out var network))
             return null;
         var broken = (from server in backends.Eligible.Select(backend => backend.Endpoint.NodeId).Distinct()
@@ -80,27 +79,28 @@ internal static class ServiceHealth
                           || (snapshot.Nodes.TryGetValue(client, out var host) && HostAccess.Covers(host, network))
                       select (Client: client, Server: server)).ToList();
         return broken.Count == 0 ? null : Degraded($"the overlay does not work from {Names(broken.Select(path => path.Client))} " +
-            $"to its backends on {Names(broken.Select(path => path.Server))}", PathCheck);
+            $"to its backends on {Names(broken.Select(path => path.Server))}", DoctorChecks.ServicePath);
     }
 
     private static Assessment OfCandidates(Snapshot snapshot, ServiceBackends backends, long now)
     {
         var failing = List(backends.All.Where(backend => backend is { IsCandidate: true, IsFailing: true }).Select(one => one.Name));
         if (!backends.All.Any(backend => backend is { IsCandidate: true, IsPassing: true }))
-            return Down($"all backends are unhealthy or unreachable: {failing}", DownCheck);
+            return Down($"all backends are unhealthy or unreachable: {failing}", DoctorChecks.ServiceDown);
         var passing = backends.All.Where(backend => backend is { IsCandidate: true, IsPassing: true }).ToList();
         var unobserved = passing.FindAll(backend => IsUnobserved(snapshot, backends.Service, backend));
         if (unobserved.Count == passing.Count)
-            return Unknown("its backends' nodes send no heartbeats, and no other node can check them", BackendCheck);
+            return Unknown("its backends' nodes send no heartbeats, and no other node can check them", DoctorChecks.ServiceBackend);
         if (failing.Length > 0)
             return Degraded($"some backends are unhealthy or unreachable{(backends.InPanic ? " (panic mode)" : "")}: {failing}",
-                BackendCheck);
+                DoctorChecks.ServiceBackend);
         if (unobserved.Count > 0)
-            return Degraded($"no node can check some backends: {List(unobserved.Select(backend => backend.Name))}", BackendCheck);
+            return Degraded($"no node can check some backends: {List(unobserved.Select(backend => backend.Name))}",
+                DoctorChecks.ServiceBackend);
         if (backends.All.Where(backend => backend is { State: EndpointState.Starting, IsDrained: false }
             && now - backend.StateSinceUnixMs > MaxStartMs).Select(backend => backend.Name).ToList() is [_, ..] late)
-            return Degraded($"some backends are not ready after {MaxStartMinutes} minutes: {List(late)}", BackendCheck);
-        return backends.Unresolved.Any() ? Degraded(Unresolved(backends), BackendCheck) : Ok("its backends are in service");
+            return Degraded($"some backends are not ready after {MaxStartMinutes} minutes: {List(late)}", DoctorChecks.ServiceBackend);
+        return backends.Unresolved.Any() ? Degraded(Unresolved(backends), DoctorChecks.ServiceBackend) : Ok("its backends are in service");
     }
 
     /// <summary>Other nodes stand in for a silent one if the check uses the network, and they were on that network before.</summary>
@@ -118,9 +118,9 @@ internal static class ServiceHealth
     private static Assessment OfImport(Snapshot snapshot, ServiceBackends backends, RemoteService remote, LiveNodes live, bool hasServed)
     {
         if (PeeringRules.ExportOf(snapshot, remote) is not { } export)
-            return Down($"{Describe(remote)} is no longer exported", DownCheck);
+            return Down($"{Describe(remote)} is no longer exported", DoctorChecks.ServiceDown);
         if (ImportSettings.IsUnusable(backends.Service, export))
-            return Down($"{Describe(remote)} exports none of its ports", DownCheck);
+            return Down($"{Describe(remote)} exports none of its ports", DoctorChecks.ServiceDown);
         if (backends.ActiveRemote is not null)
             return OfActiveRemote(snapshot, backends, remote, live);
         return remote.Idle ?? !hasServed ? Idle($"{Describe(remote)} is new or drained") : OfInactiveRemote(remote);
@@ -128,16 +128,16 @@ internal static class ServiceHealth
 
     private static Assessment OfInactiveRemote(RemoteService remote) =>
         remote.Unknown && remote.Servers.All(server => server.Weight == 0) ? Unknown($"{Describe(remote)} has no ready backend yet")
-            : Down($"{Describe(remote)} has no reachable backend", DownCheck);
+            : Down($"{Describe(remote)} has no reachable backend", DoctorChecks.ServiceDown);
 
     private static Assessment OfActiveRemote(Snapshot snapshot, ServiceBackends backends, RemoteService remote, LiveNodes live)
     {
         if (backends.InPanic)
-            return Down($"{Describe(remote)} has too few healthy backends (panic mode)", DownCheck);
+            return Down($"{Describe(remote)} has too few healthy backends (panic mode)", DoctorChecks.ServiceDown);
         if (backends.All.Any(backend => backend.Remote == remote && !backend.IsDrained && live.CutOffFrom(backend.Id).Any()))
-            return Degraded($"some routes to {Describe(remote)} are down", BackendCheck);
+            return Degraded($"some routes to {Describe(remote)} are down", DoctorChecks.ServiceBackend);
         if (remote.Unknown)
-            return Unknown($"no node can check the backends of {Describe(remote)}", BackendCheck);
+            return Unknown($"no node can check the backends of {Describe(remote)}", DoctorChecks.ServiceBackend);
         return snapshot.PeerNamed(remote.Peer)?.Silence is null ? Ok($"served by peer cluster {remote.Peer}")
             : Unknown($"peer cluster {remote.Peer} sends no updates, so its last known backends are used");
     }

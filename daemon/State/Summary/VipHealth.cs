@@ -20,7 +20,7 @@ internal static class VipHealth
             : live.Has(node) && node.Id == lessee?.Id).ToList();
         // Heartbeats from before and after a move may both claim a fenced floating VIP, which never has two holders.
         if (holders.Count > 1 && vip.Mode == FloatingVipMode.Vrrp)
-            return Degraded($"held by several nodes (split brain): {List(holders.Select(node => node.Name))}", "vip.two-owners");
+            return Degraded($"held by several nodes (split brain): {List(holders.Select(node => node.Name))}", DoctorChecks.VipTwoOwners);
         if (holders.Count > 0)
             return WithoutService(snapshot, vip, holders[0].Name) ?? CutOff(snapshot, vip, holders[0], live)
                 ?? OfHeld(vip, holders[0], members, VipOwnership.Of(vip, members, lease), live);
@@ -35,7 +35,8 @@ internal static class VipHealth
             return Unknown($"{last.Name} sends no heartbeats, but may still hold it");
         return before is null or { State: HealthState.Unknown } && IsNew(vip, nowUnixMs)
             ? Unknown("its first holder is being elected")
-            : Down($"no node holds it{(members.Any(node => IsEligible(vip, node, live)) ? "" : ", and none is eligible")}", "vip.unheld");
+            : Down($"no node holds it{(members.Any(node => IsEligible(vip, node, live)) ? "" : ", and none is eligible")}",
+                DoctorChecks.VipUnheld);
     }
 
     /// <summary>A silent member of a plain floating VIP, if no other member is on the link to hear whether it advertises.</summary>
@@ -48,12 +49,13 @@ internal static class VipHealth
     private static Assessment? WithoutService(Snapshot snapshot, FloatingVip vip, string holder)
     {
         if (vip.Ports.FirstOrDefault(port => !snapshot.Services.ContainsKey(port.ServiceId ?? vip.ServiceId ?? "")) is { } orphan)
-            return Degraded($"held by {holder}, but the service of its port {orphan.Port} has been removed", "vip.service");
+            return Degraded($"held by {holder}, but the service of its port {orphan.Port} has been removed", DoctorChecks.VipService);
         var services = vip.Ports.Select(port => snapshot.Services.GetValueOrDefault(port.ServiceId ?? vip.ServiceId ?? ""))
             .OfType<Service>().DistinctBy(service => service.Id).ToList();
         var ports = vip.PortsByService();
         Assessment? Blame(string what, Predicate<Service> which) => services.FindAll(which) is [_, ..] found
-            ? Degraded($"held by {holder}, but it forwards to a service that {what}: {List(found.Select(one => one.Name))}", "vip.service")
+            ? Degraded($"held by {holder}, but it forwards to a service that {what}: {List(found.Select(one => one.Name))}",
+                DoctorChecks.VipService)
             : null;
         return Blame("is down", service => snapshot.HealthOf(HealthEntry.Service, service.Id)?.State == HealthState.Down)
             ?? Blame("lacks the forwarded port", service => ports[service.Id].Any(port => port.MissingIn(service) > 0))
@@ -67,21 +69,22 @@ internal static class VipHealth
          where snapshot.BackendsOf(service).Own.Eligible.Any(backend => live.CutOffFrom(backend.Node is not { } node ? backend.Id
              : NodeObservations.PathTo(node.Id, snapshot.Networks[service.NetworkId])).Contains(holder.Id))
          select service.Name).ToList() is [_, ..] services
-            ? Degraded($"held by {holder.Name}, which cannot reach backends of {List(services)}", ServiceHealth.PathCheck)
+            ? Degraded($"held by {holder.Name}, which cannot reach backends of {List(services)}", DoctorChecks.ServicePath)
             : null;
 
     private static Assessment OfHeld(FloatingVip vip, Node holder, IReadOnlyList<Node> members, VipOwnership ownership, LiveNodes live)
     {
         if (ownership.TakeoverFailures is [var failure, ..])
-            return Degraded(failure.ToString(), "vip.takeover");
+            return Degraded(failure.ToString(), DoctorChecks.VipTakeover);
         if (ownership.Unconverted is [var unconverted, ..])
-            return Degraded(unconverted.ToString(), "vip.unconverted");
+            return Degraded(unconverted.ToString(), DoctorChecks.VipUnconverted);
         var standbys = members.Where(node => node.Id != holder.Id && node.Availability != NodeAvailability.Drain).ToList();
         if (standbys.FindAll(node => IsEligible(vip, node, live)) is [_, ..] listening
             && listening.TrueForAll(node => live.SilentVips.Contains((node.Id, vip.Id))))
-            return Degraded($"held by {holder.Name}, but its other nodes no longer hear it on its network", "vip.silent");
+            return Degraded($"held by {holder.Name}, but its other nodes no longer hear it on its network", DoctorChecks.VipSilent);
         return standbys.Count == 0 || standbys.Exists(node => IsEligible(vip, node, live)) ? Ok($"held by {holder.Name}")
-            : Degraded($"held by {holder.Name}, but {List(standbys.Select(node => node.Name))} cannot take over", "vip.no-standby");
+            : Degraded($"held by {holder.Name}, but {List(standbys.Select(node => node.Name))} cannot take over",
+                DoctorChecks.VipNoStandby);
     }
 
     private static bool IsEligible(FloatingVip vip, Node node, LiveNodes live) =>

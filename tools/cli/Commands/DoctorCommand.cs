@@ -20,10 +20,6 @@ internal static class DoctorCommand
     // The daemon's turn, before what it was told to repair is looked at.
     private static readonly TimeSpan RepairTime = TimeSpan.FromMilliseconds(1400);
 
-    // What a running daemon repairs when it is told to compare; by the beginning of the check's name.
-    private static readonly string[] Compared = ["desired-state.", "balancer.", "nat.", "namespace.missing", "link.missing", "fdb.",
-        "neighbour."];
-
     public static Command Create(Shell shell)
     {
         var quick = new Option<bool>("--quick")
@@ -79,7 +75,7 @@ internal static class DoctorCommand
                 Shell.WriteJson(output, JsonSerializer.SerializeToUtf8Bytes(report, OverlayNetJson.Default.DoctorReport));
             else
                 Write(output, report, told == 0 ? report.Findings : [], parsed.GetValue(verbose));
-            return report.Findings.Any(finding => finding.Severity == "error") ? ExitCodes.Failed : ExitCodes.Ok;
+            return report.Findings.Any(finding => finding.Severity == Severity.Error) ? ExitCodes.Failed : ExitCodes.Ok;
         });
         return command;
     }
@@ -163,8 +159,7 @@ internal static class DoctorCommand
                 done.Add($"{finding.Check} {finding.Object}: repair failed: {e.Message}");
             }
         }
-        if (isRunning && all.Any(
-            found => found.Fix is null && Compared.Any(prefix => found.Finding.Check.StartsWith(prefix, StringComparison.Ordinal))))
+        if (isRunning && all.Any(found => found.Fix is null && DoctorChecks.Of(found.Finding) is { IsRepairedByResync: true }))
         {
             using var api = shell.Connect(parsed);
             await api.SendAsync(DaemonApi.Resync, cancellation);

@@ -18,6 +18,6 @@ internal static class FindingsView
     }
 
     public static string Totals(IReadOnlyCollection<Finding> findings) =>
-        $"{Text.Count(findings.Count(finding => finding.Severity == "error"), "error")}, " +
-        Text.Count(findings.Count(finding => finding.Severity == "warning"), "warning");
+        $"{Text.Count(findings.Count(finding => finding.Severity == Severity.Error), "error")}, " +
+        Text.Count(findings.Count(finding => finding.Severity == Severity.Warning), "warning");
 }

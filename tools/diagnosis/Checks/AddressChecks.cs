@@ -33,7 +33,7 @@ internal static class AddressChecks
             var own = Both(endpoint).ToHashSet();
             foreach (var address in own.Where(address => reading.Having(address) is null && endpoint.State != EndpointState.Starting))
             {
-                yield return Diagnosed.Error("address.missing", endpoint.Name,
+                yield return DoctorChecks.AddressMissing.Diagnose(endpoint.Name,
                     $"the endpoint's address {address} is missing from its network namespace",
                     $"{endpoint.Netns}", $"ip -n {Path.GetFileName(endpoint.Netns)} addr " +
                         $"add {address}/{Text.Number(Length(network, address))} dev {endpoint.Interface}",
@@ -47,7 +47,7 @@ internal static class AddressChecks
             foreach (var entry in reading.Addresses.Where(
                 entry => entry.Interface == attached.Index && !own.Contains(entry.Address) && owners.ContainsKey(entry.Address)))
             {
-                yield return Diagnosed.Error("address.duplicate", entry.Address.ToString(),
+                yield return DoctorChecks.AddressDuplicate.Diagnose(entry.Address.ToString(),
                     $"{endpoint.Name} uses {entry.Address} in network {network.Network.Name}, but that address belongs " +
                         $"to {owners[entry.Address]}, so two MAC addresses answer for one IP address",
                     $"{entry.Address}/{Text.Number(entry.PrefixLength)} on {attached.Name} ({attached.Mac}) in {endpoint.Netns}",
@@ -85,7 +85,7 @@ internal static class AddressChecks
             var right = name.SelectMany(entry => entry.Addresses).ToHashSet();
             if (ContainerFiles.Find(hosts, name.Key) is { } address && !right.Contains(address) && !IPAddress.IsLoopback(address))
             {
-                yield return Diagnosed.Warning("endpoint.hosts", endpoint.Name,
+                yield return DoctorChecks.EndpointHosts.Diagnose(endpoint.Name,
                     $"the container's hosts file maps {name.Key} to {address}, which overrides the cluster's DNS record",
                     $"the cluster's DNS has {string.Join(", ", right)}",
                     $"remove the line from {ContainerFiles.DirectoryOf(endpoint)}/hosts");
@@ -101,7 +101,7 @@ internal static class AddressChecks
         if (TraceWalk.Resolver(endpoint.Name, resolvConf, ours, ask) is not { Ok: false } hop)
             yield break;
         var file = $"/etc/netns/{Path.GetFileName(endpoint.Netns)}/resolv.conf";
-        yield return Diagnosed.Warning("endpoint.resolver", endpoint.Name, hop.Message, hop.Evidence, hop.Remedy!, () =>
+        yield return DoctorChecks.EndpointResolver.Diagnose(endpoint.Name, hop.Message, hop.Evidence, hop.Remedy!, () =>
         {
             var kept = File.ReadAllLines(file).Where(line => !line.TrimStart().StartsWith("nameserver", StringComparison.Ordinal));
             var servers = new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Select(address => $"nameserver {address}");

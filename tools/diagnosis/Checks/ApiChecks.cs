@@ -9,7 +9,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// <summary>Connections to the managers' API: from this node, and from other nodes if this one is a manager.</summary>
 internal static class ApiChecks
 {
-    private const string Check = "firewall.api";
+    private static readonly DoctorCheck Check = DoctorChecks.FirewallApi;
     private const int MaxClients = 4;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input, Node self)
@@ -28,7 +28,8 @@ internal static class ApiChecks
             from tested in pairs.Zip(SideBySide.Run(pairs, pair => Test(input, pair.From, pair.To)))
             where tested.Second is not null
             group (tested.First.From == self ? tested.First.To : tested.First.From).Name by tested.Second!.Finding into same
-            select new Diagnosed(same.Key with { Object = $"{same.Key.Object} {string.Join(", ", same)}" });
+            select new Diagnosed(same.Key with { Object = $"{same.Key.Object} {string.Join(", ", same)}" })
+                .Concerning(same.Select(Subjects.Node));
     }
 
     private static Diagnosed? Test(CheckupInput input, Node from, Node to)
@@ -41,14 +42,14 @@ internal static class ApiChecks
         var works = isOutbound ? input.Probes.Remote.IsReachable(to)
             : input.Probes.Remote.SendFrom([from], [probe]) is { } sent ? sent.Outcomes is [SendOutcome.Answered] : (bool?)null;
         if (works is null && Predict(input, from, to) is { } rule)
-            return Diagnosed.Warning(Check, @object, message, rule.Prediction, rule.Remedy($"tcp dport {Text.Number(to.ApiPort)}"));
+            return Check.Diagnose(@object, message, rule.Prediction, rule.Remedy($"tcp dport {Text.Number(to.ApiPort)}")).AsWarning();
         if (works != false)
             return null;
         // Without a cause, the daemon's own findings about heartbeats say all that is known.
-        var verdict = input.Probes.Follow(Check, probe, ProbePath.BetweenHosts(from.Id, to.Id));
+        var verdict = input.Probes.Follow(Check.Id, probe, ProbePath.BetweenHosts(from.Id, to.Id));
         return verdict.Cause is null ? null
-            : verdict.IsHostRuleOf(input.Node.Name) ? Diagnosed.Error(Check, @object, message, verdict.Evidence, verdict.Cause.Remedy)
-            : Diagnosed.Error("api.path", @object, "connections to the manager's API fail", verdict.Evidence,
+            : verdict.IsHostRuleOf(input.Node.Name) ? Check.Diagnose(@object, message, verdict.Evidence, verdict.Cause.Remedy)
+            : DoctorChecks.ApiPath.Diagnose(@object, "connections to the manager's API fail", verdict.Evidence,
                 verdict.RemedyOn(input.Node.Name)!);
     }
 

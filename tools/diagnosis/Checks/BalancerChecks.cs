@@ -52,7 +52,7 @@ internal static class BalancerChecks
             {
                 if (TraceWalk.Balancer(destination, BalancerReading.OfIpvs(netns, destination), path) is { Ok: false } hop
                     && destination.Backends.Count > 0)
-                    yield return Diagnosed.Error("balancer.ipvs", service.Name,
+                    yield return DoctorChecks.BalancerIpvs.Diagnose(service.Name,
                         $"{hop.Message} ({destination.Address} in {network.Netns})", hop.Evidence, Remedy);
             }
             else if (hasClients && (path?.Contains("nft", StringComparison.Ordinal) ?? !BalancerReading.OfIpvs(netns, destination).Known))
@@ -66,18 +66,18 @@ internal static class BalancerChecks
     private static Diagnosed? JudgeNft(string @object, string netns, TraceDestination destination, BalancerReading reading)
     {
         if (reading.Table.Length == 0)
-            return Diagnosed.Error("balancer.table", @object,
+            return DoctorChecks.BalancerTable.Diagnose(@object,
                 $"{netns} has no nftables load-balancer table for service VIP {destination.Address}",
                 "there is no nftables table overlaynet-vip-*", Remedy);
         if (!reading.Known)
-            return Diagnosed.Error("balancer.element", @object,
+            return DoctorChecks.BalancerElement.Diagnose(@object,
                 $"nftables table {reading.Table} in {netns} has no entry for service VIP {destination.Address}",
                 "the nftables map 'services' has no element for this address", Remedy);
         var hop = TraceWalk.Balancer(destination, reading, null);
         // Without any backend all may be used, or the last good ones: that is the daemon's decision.
         return hop.Ok || destination.Backends.Count == 0
             ? null
-            : Diagnosed.Error("balancer.servers", @object, $"{hop.Message} ({destination.Address} in {netns})", hop.Evidence, Remedy);
+            : DoctorChecks.BalancerServers.Diagnose(@object, $"{hop.Message} ({destination.Address} in {netns})", hop.Evidence, Remedy);
     }
 
     /// <param name="Path">The service's balancers, as the daemon reports them; null: it does not answer.</param>

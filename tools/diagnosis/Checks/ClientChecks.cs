@@ -14,7 +14,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// </summary>
 internal static class ClientChecks
 {
-    private const string Check = "client.connect";
+    private static readonly DoctorCheck Check = DoctorChecks.ClientConnect;
     private const int MaxConnections = 256, MaxPerContainer = 16;
 
     /// <param name="answered">The backends of services that have no failing backend.</param>
@@ -67,7 +67,7 @@ internal static class ClientChecks
     private static Diagnosed? Explain(CheckupInput input, Endpoint client, NamespaceReading reading, Target target)
     {
         var probe = new ProbePacket(ProbeProtocol.Tcp, null, target.Address, target.Port);
-        var verdict = input.Probes.Follow(Check, probe, ProbePath.InNetwork(client, target.Backend));
+        var verdict = input.Probes.Follow(Check.Id, probe, ProbePath.InNetwork(client, target.Backend));
         if (HasChanged(input, client, target.Service))
             return null;
         if (verdict.IsAnswered)
@@ -77,7 +77,7 @@ internal static class ClientChecks
         // Nothing says that this container is a client of the service, so a firewall between the two may be meant to be there.
         var isFiltered = verdict is { Cause.IsRule: true, Leg.Place.Length: > 0 };
         var destination = new IPEndPoint(target.Address, target.Port);
-        return isFiltered && verdict.Cause!.IsAllowlist ? null : Diagnosed.Error(Check, client.Name,
+        return isFiltered && verdict.Cause!.IsAllowlist ? null : Check.Diagnose(client.Name,
             $"{client.Name} cannot connect to {(target.Backend is { } backend ? $"backend {backend.Name}" : "the VIP")} " +
             $"of service {target.Service.Name} at {target.Address} port {Text.Number(target.Port)}", verdict.Evidence,
             verdict.RemedyOn(input.Node.Name) is { } remedy ? $"if that is not intended: {remedy}"

@@ -22,7 +22,7 @@ internal static class ConflictChecks
             from address in owners
             let others = string.Join(", ", address.Where(mac => !routers.Contains(mac)))
             where others.Length > 0
-            select Diagnosed.Error("host.address-conflict", address.Key.ToString(),
+            select DoctorChecks.HostAddressConflict.Diagnose(address.Key.ToString(),
                 $"another machine answers for {address.Key}, so traffic for this node may go there",
                 $"{others} answered an ARP or neighbour discovery probe on {host.Having(address.Key)!.Name}",
                 $"find the machine with the MAC address {others}, and remove {address.Key} from it");

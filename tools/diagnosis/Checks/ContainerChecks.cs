@@ -37,7 +37,7 @@ internal static class ContainerChecks
                     continue;
                 var netns = Path.GetFileName(endpoint.Netns);
                 var type = route.Type == RouteType.Unicast ? "" : $"{Text.Word(route.Type)} ";
-                return Diagnosed.Error("endpoint.route", endpoint.Name,
+                return DoctorChecks.EndpointRoute.Diagnose(endpoint.Name,
                     $"the container cannot reach {target} in network {network}: " +
                         $"its route {type}{route.Destination} overrides the network's route",
                     route.Interface == 0 ? null

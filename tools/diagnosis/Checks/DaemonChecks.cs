@@ -1,4 +1,5 @@
 using System.Globalization;
+using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
@@ -28,18 +29,18 @@ internal static class DaemonChecks
         switch (node.Condition)
         {
             case DaemonCondition.Dead:
-                yield return Diagnosed.Error("daemon.alive", "overlaynetd", node.Why!, null,
+                yield return DoctorChecks.DaemonAlive.Diagnose("overlaynetd", node.Why!, null,
                     "start overlaynetd; it takes over the existing networks without interrupting them");
                 break;
             case DaemonCondition.Frozen:
-                yield return Diagnosed.Error("daemon.frozen", "overlaynetd",
+                yield return DoctorChecks.DaemonFrozen.Diagnose("overlaynetd",
                     $"overlaynetd (pid {pid}) on node {node.Name} is stopped: it makes no repairs and answers no DNS queries, " +
                         "and the managers will report this node as 'unmanaged' (no heartbeats)",
                             $"State: T (stopped) in /proc/{pid}/status",
                         $"kill -CONT {pid}, and find out what stopped the process (a debugger, a frozen cgroup)");
                 break;
             case DaemonCondition.Hung:
-                yield return Diagnosed.Error("daemon.hung", "overlaynetd",
+                yield return DoctorChecks.DaemonHung.Diagnose("overlaynetd",
                     $"overlaynetd (pid {pid}) is running but not responding: {node.Why}", null,
                     $"check the daemon's log and /proc/{pid}/stack, then restart overlaynetd; containers stay attached during a restart");
                 break;
@@ -52,7 +53,7 @@ internal static class DaemonChecks
         if (effective is not { } set)
             yield break;
         foreach (var (_, name, use) in Needed.Where(needed => (set >> needed.Bit & 1) == 0))
-            yield return Diagnosed.Error("host.capability", name, $"{who} lacks {name}, needed for {use}", $"CapEff {set:x16}",
+            yield return DoctorChecks.HostCapability.Diagnose(name, $"{who} lacks {name}, needed for {use}", $"CapEff {set:x16}",
                 $"add {name} to AmbientCapabilities and CapabilityBoundingSet in the systemd unit, " +
                     $"or start the container with --cap-add {name["CAP_".Length..]}");
     }

@@ -9,7 +9,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// <summary>Each stage of name resolution, with its latency: the network's resolver over UDP and TCP, and every upstream server.</summary>
 internal static class DnsChecks
 {
-    private const string UpstreamCheck = "dns.upstream";
+    private static readonly DoctorCheck UpstreamCheck = DoctorChecks.DnsUpstream;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input, List<DoctorStage> stages)
     {
@@ -34,7 +34,7 @@ internal static class DnsChecks
         var findings = own.Concat(upstreams).SelectMany(answer => answer.Found);
         // The daemon knows which names each server has, and reports those that have lost all their servers.
         return upstreams.Any(answer => answer.Stage.Ok) ? findings
-            : findings.Select(one => one.Finding.Check == UpstreamCheck ? AsOutage(one.Finding) : one);
+            : findings.Select(one => one.Finding.Check == UpstreamCheck.Id ? AsOutage(one.Finding) : one);
     }
 
     /// <summary>What is wrong with an upstream server that has answered over at least one transport. Pure.</summary>
@@ -52,13 +52,13 @@ internal static class DnsChecks
     public static Diagnosed? Loop(IPAddress upstream, IEnumerable<IPAddress> own)
     {
         if (IPAddress.IsLoopback(upstream))
-            return Diagnosed.Error("dns.loop", upstream.ToString(),
+            return DoctorChecks.DnsLoop.Diagnose(upstream.ToString(),
                 $"upstream DNS server {upstream} is a loopback address and does not answer: nothing listens there, " +
                     "or a local stub resolver forwards queries back to OverlayNet",
                 "127.0.0.53 is systemd-resolved's stub",
                 "set dns.upstreams in overlaynetd.yaml to the real DNS servers ('resolvectl status' lists them)");
         return own.Contains(upstream)
-            ? Diagnosed.Error("dns.loop", upstream.ToString(),
+            ? DoctorChecks.DnsLoop.Diagnose(upstream.ToString(),
                 $"upstream DNS server {upstream} is this node's own resolver, so forwarded queries would loop",
                 "/etc/resolv.conf or dns.upstreams lists this address", "set dns.upstreams in overlaynetd.yaml to the real DNS servers")
             : null;
@@ -75,17 +75,19 @@ internal static class DnsChecks
         if (result.Message?.Rcode == "NOERROR" || !input.Remains(network))
             return (stage, []);
         if (result.Message is { Rcode: var code })
-            return (stage with { Ok = false }, [Diagnosed.Error("dns.servfail", @object,
+            return (stage with { Ok = false }, [DoctorChecks.DnsServfail.Diagnose(@object,
                 $"this node's DNS resolver answers {code} for the cluster domain over {transport}", $"NS query for {name}",
                 code == "SERVFAIL" ? "run 'overlaynet status' to check that this node has received the cluster's state"
                     : $"look for a rule that redirects DNS: ip netns exec {network.Netns} nft list ruleset")]);
-        var verdict = input.Probes.Follow("dns.silent", Probe(tcp, source, new IPEndPoint(gateway, 53)), ProbePath.InNetwork(network.Own!));
-        var silent = Diagnosed.Error("dns.silent", @object, $"this node's DNS resolver does not answer over {transport}: {result.Problem}",
+        var verdict = input.Probes.Follow(DoctorChecks.DnsSilent.Id, Probe(tcp, source, new IPEndPoint(gateway, 53)),
+            ProbePath.InNetwork(network.Own!));
+        var silent =
+            DoctorChecks.DnsSilent.Diagnose(@object, $"this node's DNS resolver does not answer over {transport}: {result.Problem}",
             $"NS query for {name} from {source}; {verdict.Evidence}",
             verdict.Cause is { IsRule: true } ? "fix the firewall.dns problem" : verdict.Cause?.Remedy ?? "check the daemon's log");
         return (stage, verdict.Cause is not { IsRule: true } rule ? [silent] :
         [
-            silent, Diagnosed.Error("firewall.dns", $"{transport} 53 in network {network.Network.Name}",
+            silent, DoctorChecks.FirewallDns.Diagnose($"{transport} 53 in network {network.Network.Name}",
                 $"a firewall rule in namespace {network.Netns} blocks DNS queries from containers", verdict.Evidence, rule.Remedy),
         ]);
     }
@@ -105,14 +107,14 @@ internal static class DnsChecks
             return (new DoctorStage { Name = $"upstream {upstream}", Ok = false, Detail = "forwarding loop" }, [loop]);
         var stage = Stage($"upstream {upstream}", result);
         if (result.Message is not null && results.TrueForAll(one => one.Message is null))
-            return (stage, [Diagnosed.Warning(UpstreamCheck, upstream.ToString(),
+            return (stage, [UpstreamCheck.Diagnose(upstream.ToString(),
                 $"upstream DNS server {upstream} is running, but does not answer for the root zone, so public names may not resolve",
                 $"it answers {DnsProbe.Version} in class CH", "unless the site has no internet, check that server's forwarders")]);
         if ((result.Message is null ? $"does not answer: {result.Problem}" : Problem(results[0], results[1])) is not { } problem)
             return (stage, []);
-        var verdict = results.All(one => one.Message is not null) ? null : input.Probes.Follow(UpstreamCheck,
+        var verdict = results.All(one => one.Message is not null) ? null : input.Probes.Follow(UpstreamCheck.Id,
             Probe(tcp: results[0].Message is not null, null, server), ProbePath.BetweenHosts(input.Node.NodeId, null));
-        return (stage, [Diagnosed.Warning(UpstreamCheck, upstream.ToString(), $"upstream DNS server {upstream} {problem}",
+        return (stage, [UpstreamCheck.Diagnose(upstream.ToString(), $"upstream DNS server {upstream} {problem}",
             verdict is { IsAnswered: false } ? verdict.Evidence : "NS query for the root zone", verdict?.Cause?.Remedy
                 ?? "start or correct the DNS server, allow UDP and TCP port 53 to it, or remove it from dns.upstreams or dns.domains")]);
     }
@@ -121,7 +123,7 @@ internal static class DnsChecks
         new(tcp ? ProbeProtocol.Tcp : ProbeProtocol.Udp, source, server.Address, server.Port);
 
     private static Diagnosed AsOutage(Finding finding) =>
-        new(finding with { Severity = "error", Message = $"{finding.Message}; names outside the cluster cannot be resolved" });
+        new(finding with { Severity = Severity.Error, Message = $"{finding.Message}; names outside the cluster cannot be resolved" });
 
     private static DoctorStage Stage(string name, DnsProbeResult result) =>
         new()

@@ -40,14 +40,14 @@ internal static class FailingBackendChecks
         return ProbeSender.Send(netns, probe) switch
         {
             SendOutcome.Answered when check.Kind != CheckKind.Tcp && results.All(result => result.Outcome == timeout.Outcome) =>
-                Diagnosed.Error("backend.unresponsive", backend.Name,
+                DoctorChecks.BackendUnresponsive.Diagnose(backend.Name,
                     $"{backend.Name} accepts connections on {place}, but never answers the health check of service {service.Name}",
                     $"{Text.Word(check.Kind)} check from {timeout.Node}: {timeout.Reason}",
                     "check the server's log and restart it; if it is only slow, raise --health-timeout"),
             SendOutcome.TimedOut or SendOutcome.Failed
-                when input.Probes.Follow("backend.silent", probe, ProbePath.InNetwork(view.Own!, backend.Endpoint))
+                when input.Probes.Follow(DoctorChecks.BackendSilent.Id, probe, ProbePath.InNetwork(view.Own!, backend.Endpoint))
                     is { Cause: not null } verdict =>
-                Diagnosed.Error("backend.silent", backend.Name, $"{backend.Name} fails its health check, because {place} does not answer",
+                DoctorChecks.BackendSilent.Diagnose(backend.Name, $"{backend.Name} fails its health check, because {place} does not answer",
                     verdict.Evidence, verdict.RemedyOn(input.Node.Name)!),
             _ => null,
         };

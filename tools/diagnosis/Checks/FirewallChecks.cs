@@ -1,3 +1,4 @@
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Diagnosis.Readings;
 
 namespace OverlayNet.Tools.Diagnosis.Checks;
@@ -26,7 +27,7 @@ internal static class FirewallChecks
         from network in input.Networks
         where !network.Network.Internal && network.Reading?.Link(InsideLink) is not null
             && network.Rules is { HasNftListing: true } rules && !rules.Has("inet", Egress, "postrouting", "masquerade")
-        select Diagnosed.Error("nat.missing", network.Network.Name,
+        select DoctorChecks.NatMissing.Diagnose(network.Network.Name,
             $"namespace {network.Netns} has no masquerade (NAT) rule, so egress traffic from containers gets no replies",
             $"no 'masquerade' in chain postrouting of table inet {Egress}",
             "check that the daemon is running ('overlaynet status'); it re-creates the table within seconds");

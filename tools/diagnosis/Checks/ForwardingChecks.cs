@@ -42,11 +42,11 @@ internal static class ForwardingChecks
                         }));
             var repair = $"bridge -n {network.Netns} fdb replace {mac} dev {ObjectNames.Tunnel} dst {wanted} self static";
             if (!vteps.TryGetValue(mac, out var vtep))
-                yield return Diagnosed.Error("fdb.missing", name,
+                yield return DoctorChecks.FdbMissing.Diagnose(name,
                     $"network {network.Network.Name} has no forwarding (FDB) entry for the endpoint's MAC address {mac}, " +
                         "so this node drops packets to the endpoint", null, repair, Lead);
             else if (!vtep.Equals(wanted))
-                yield return Diagnosed.Error("fdb.wrong-vtep", name,
+                yield return DoctorChecks.FdbWrongVtep.Diagnose(name,
                     $"packets for this endpoint go to host {vtep}, but the endpoint is on {node.Name} at {wanted}",
                     $"{mac} dev {ObjectNames.Tunnel} dst {vtep} in {network.Netns}", repair, Lead);
             foreach (var address in new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>())
@@ -55,10 +55,10 @@ internal static class ForwardingChecks
                 void Answer() => Write(network, socket => new RouteNeighbours(socket).Replace(new Neighbour(bridge.Index, address, mac)));
                 var answer = $"ip -n {network.Netns} neigh replace {address} lladdr {mac} dev {ObjectNames.Bridge} nud permanent";
                 if (!neighbours.TryGetValue(address, out var neighbour))
-                    yield return Diagnosed.Error("neighbour.missing", name, $"this node has no neighbour (ARP or ND) entry for {address}",
+                    yield return DoctorChecks.NeighbourMissing.Diagnose(name, $"this node has no neighbour (ARP or ND) entry for {address}",
                         null, answer, Answer);
                 else if (neighbour.Mac != mac)
-                    yield return Diagnosed.Error("neighbour.wrong", name,
+                    yield return DoctorChecks.NeighbourWrong.Diagnose(name,
                         $"the neighbour entry for {address} has MAC address {neighbour.Mac}, but should have {mac}",
                         null, answer, Answer);
             }
@@ -66,7 +66,7 @@ internal static class ForwardingChecks
         foreach (var (mac, vtep) in vteps.Where(
             entry => !macs.Contains(entry.Key) && entry.Key != default && !ObjectNames.IsIngressNode(entry.Key.Value)))
         {
-            yield return Diagnosed.Error("fdb.stale", mac.ToString(),
+            yield return DoctorChecks.FdbStale.Diagnose(mac.ToString(),
                 $"network {network.Network.Name} has a stale FDB entry: {mac} points to host {vtep}, which has no such endpoint",
                 $"in {network.Netns}", $"bridge -n {network.Netns} fdb del {mac} dev {ObjectNames.Tunnel} dst {vtep} self",
                 () => Write(network,
@@ -76,7 +76,7 @@ internal static class ForwardingChecks
         foreach (var (address, neighbour) in neighbours.Where(
             entry => !addresses.Contains(entry.Key) && !ObjectNames.IsIngressNode(entry.Key)))
         {
-            yield return Diagnosed.Error("neighbour.stale", address.ToString(),
+            yield return DoctorChecks.NeighbourStale.Diagnose(address.ToString(),
                 $"network {network.Network.Name} has a stale neighbour entry: {address} maps to {neighbour.Mac}, " +
                     "but no remote endpoint has this address",
                 $"in {network.Netns}", $"ip -n {network.Netns} neigh del {address} dev {ObjectNames.Bridge}",

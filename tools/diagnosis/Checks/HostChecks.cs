@@ -58,11 +58,12 @@ internal static class HostChecks
                 link => link.Vxlan is { } options && options.Port == port && options.Vni != network.Network.Vni);
             if ((device is null ? program(port) : $"VXLAN device {device.Name}") is not { } owner)
                 continue;
-            yield return Diagnosed.Error("vxlan.port", $"UDP {Text.Number(port)}",
+            yield return DoctorChecks.VxlanPort.Diagnose($"UDP {Text.Number(port)}",
                 $"{owner} already uses UDP port {Text.Number(port)} on this host, " +
                     $"so the VXLAN device of network {network.Network.Name} cannot start", null,
                 $"{(device is null ? $"stop {owner}" : $"ip link del {device.Name}")}, or move OverlayNet to another port: " +
-                    "set vxlan.port in overlaynetd.yaml to the same value on every node");
+                    "set vxlan.port in overlaynetd.yaml to the same value on every node")
+                .Concerning(Subjects.Network(network.Network.Name));
         }
     }
 
@@ -73,7 +74,7 @@ internal static class HostChecks
             if (values.GetValueOrDefault(name) is not { } value || value == wanted)
                 continue;
             var dotted = name.Replace('/', '.');
-            yield return Diagnosed.Error("namespace.sysctl", dotted,
+            yield return DoctorChecks.NamespaceSysctl.Diagnose(dotted,
                 $"this sysctl is {value} instead of {wanted} in namespace {network.Netns} of network {network.Network.Name}, so {why}",
                 null, $"ip netns exec {network.Netns} sysctl -w {dotted}={wanted}", () =>
                 {
@@ -89,7 +90,7 @@ internal static class HostChecks
         foreach (var network in networks)
         {
             foreach (var link in host.Links.Where(link => link.Vxlan is { } options && options.Vni == network.Network.Vni))
-                yield return Diagnosed.Error("vxlan.clash", link.Name,
+                yield return DoctorChecks.VxlanClash.Diagnose(link.Name,
                     $"VXLAN device {link.Name} on this host already uses VNI {Text.Number(network.Network.Vni)}, so the VXLAN device of " +
                         $"network {network.Network.Name} cannot be created", $"port {Text.Number(link.Vxlan!.Port)}",
                         $"ip link del {link.Name}, or re-create the network with another --vni");
@@ -104,7 +105,7 @@ internal static class HostChecks
         if (!input.Networks.Any(network => !network.Network.Internal && network.TransitFor(IPAddress.IPv6Any) is not null)
             || input.Node.Host.Run(() => Sysctl.Read(name)) != "0")
             yield break;
-        yield return Diagnosed.Error("host.sysctl", dotted, $"{dotted} is 0, so containers have no IPv6 egress", null,
+        yield return DoctorChecks.HostSysctl.Diagnose(dotted, $"{dotted} is 0, so containers have no IPv6 egress", null,
             $"sysctl -w {dotted}={LinkSettingChecks.OnlyOurTraffic}, and check /etc/sysctl.d for a setting that resets it", () =>
             {
                 using var host = NetworkNamespace.Open(path);

@@ -1,4 +1,5 @@
 using System.Globalization;
+using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Tools.Diagnosis.Readings;
@@ -43,8 +44,8 @@ internal static class LimitChecks
         var remedy = string.Create(CultureInfo.InvariantCulture,
             $"sysctl -w net.netfilter.nf_conntrack_max={limit * 4}, and find the source of the connections with 'conntrack -L'");
         yield return used >= limit * Full
-            ? Diagnosed.Error("limit.conntrack", where, $"{message}; new connections are dropped when it is full", null, remedy)
-            : Diagnosed.Warning("limit.conntrack", where, message, null, remedy);
+            ? DoctorChecks.LimitConntrack.Diagnose(where, $"{message}; new connections are dropped when it is full", null, remedy)
+            : DoctorChecks.LimitConntrack.Diagnose(where, message, null, remedy).AsWarning();
     }
 
     /// <param name="max">gc_thresh3; null: only the first namespace may read it.</param>
@@ -52,7 +53,7 @@ internal static class LimitChecks
     {
         if (max is not (> 0 and var limit) || count < limit * Near)
             yield break;
-        yield return Diagnosed.Error("limit.neighbours", family,
+        yield return DoctorChecks.LimitNeighbours.Diagnose(family,
             string.Create(CultureInfo.InvariantCulture,
                 $"the neighbour (ARP or ND) table has {count} of {limit} entries in use; new addresses are unreachable when it is full"),
             null, string.Create(CultureInfo.InvariantCulture,

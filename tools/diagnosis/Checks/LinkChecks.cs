@@ -17,10 +17,10 @@ internal static class LinkChecks
         if (node.Self is not { } self)
             yield break;
         if (host.Having(self.HostAddress) is not { } link)
-            yield return Diagnosed.Error("host.underlay", self.HostAddress.ToString(), LostAddress.Message, null,
+            yield return DoctorChecks.HostUnderlay.Diagnose(self.HostAddress.ToString(), LostAddress.Message, null,
                 LostAddress.Remedy(self.Name, self.Role, node.Snapshot.Nodes.Count(one => one.Role == NodeRole.Manager)));
         else if (!link.IsUp)
-            yield return Diagnosed.Error("link.down", link.Name, $"the underlay interface {link.Name} is down", null,
+            yield return DoctorChecks.LinkDown.Diagnose(link.Name, $"the underlay interface {link.Name} is down", null,
                 $"ip link set {link.Name} up");
     }
 
@@ -29,7 +29,7 @@ internal static class LinkChecks
         if (network.Reading is not { } reading)
         {
             if (network.Local.Count > 0)
-                yield return Diagnosed.Error("namespace.missing", network.Network.Name,
+                yield return DoctorChecks.NamespaceMissing.Diagnose(network.Network.Name,
                     $"namespace {network.Netns} of network {network.Network.Name} is missing", null,
                     "check that the daemon is running ('overlaynet status'); it re-creates the namespace within seconds");
             yield break;
@@ -38,9 +38,10 @@ internal static class LinkChecks
             (ObjectNames.NodeLink, "node's own interface") })
         {
             if (reading.Link(name) is not { } link)
-                yield return Diagnosed.Error("link.missing", $"{name} of network {network.Network.Name}",
+                yield return DoctorChecks.LinkMissing.Diagnose($"{name} of network {network.Network.Name}",
                     $"the {what} is missing in namespace {network.Netns}", null,
-                    "check that the daemon is running ('overlaynet status'); it re-creates the interface within seconds");
+                    "check that the daemon is running ('overlaynet status'); it re-creates the interface within seconds")
+                    .Concerning(SubjectsOf(name));
             else if (!link.IsUp)
                 yield return Down(network.Netns, name, $"{name} of network {network.Network.Name}");
         }
@@ -53,20 +54,21 @@ internal static class LinkChecks
             {
                 // A runtime's pin can be there and lead nowhere in this mount namespace.
                 if (endpoint.State != EndpointState.Starting && !File.Exists(endpoint.Netns))
-                    yield return Diagnosed.Error("endpoint.ghost", endpoint.Name,
+                    yield return DoctorChecks.EndpointGhost.Diagnose(endpoint.Name,
                         $"the endpoint's namespace {endpoint.Netns} no longer exists, " +
                             "but DNS names and service VIPs still point to the endpoint", null,
-                        $"overlaynet detach {endpoint.Name} (a running daemon removes the endpoint automatically)");
+                        $"overlaynet detach {endpoint.Name} (a running daemon removes the endpoint automatically)")
+                        .Concerning(Subjects.Endpoint(endpoint.Name));
                 continue;
             }
             if (reading.Link(port) is not { } link)
-                yield return Diagnosed.Error("link.missing", endpoint.Name,
+                yield return DoctorChecks.LinkMissing.Diagnose(endpoint.Name,
                     $"the endpoint's bridge port {port} is missing in namespace {network.Netns}", null,
                     "check that the daemon is running ('overlaynet status'); it re-creates the interface within seconds");
             else if (!link.IsUp)
                 yield return Down(network.Netns, port, endpoint.Name);
             else if (reading.Link(ObjectNames.Bridge) is { } bridge && link.Master != bridge.Index)
-                yield return Diagnosed.Error("link.unplugged", endpoint.Name,
+                yield return DoctorChecks.LinkUnplugged.Diagnose(endpoint.Name,
                     $"the endpoint's veth {port} is not attached to the network's bridge", null,
                     $"ip -n {network.Netns} link set {port} master {ObjectNames.Bridge}");
             if ((endpoint.Address4 ?? endpoint.Address6) is { } address && inside.Having(address) is { IsUp: false } down)
@@ -76,7 +78,7 @@ internal static class LinkChecks
             link => reading.Link(ObjectNames.Bridge) is { } bridge && link.Master == bridge.Index
                 && link.Name is not (ObjectNames.Tunnel or ObjectNames.NodePort or ObjectNames.IngressPort or ObjectNames.VipPort)
                 && !wanted.Contains(link.Name)))
-            yield return Diagnosed.Warning("link.unwanted", link.Name,
+            yield return DoctorChecks.LinkUnwanted.Diagnose(link.Name,
                 $"bridge port {link.Name} in network {network.Network.Name} does not belong to any registered endpoint",
                 $"kind {link.Kind}", $"ip -n {network.Netns} link del {link.Name}");
     }
@@ -95,16 +97,19 @@ internal static class LinkChecks
             .Select(network => ObjectNames.Netns(node.NodeId, network)).Append(ObjectNames.TunnelNetns(node.NodeId)).ToHashSet();
         var prefix = ObjectNames.NetnsPrefix(node.NodeId);
         return names.Where(name => name.StartsWith(prefix, StringComparison.Ordinal) && !wanted.Contains(name))
-            .Select(name => Diagnosed.Warning("namespace.unwanted", name, "no network on this node uses this network namespace",
+            .Select(name => DoctorChecks.NamespaceUnwanted.Diagnose(name, "no network on this node uses this network namespace",
                 null, $"ip netns del {name} (a running daemon removes its own leftover namespaces)"));
     }
 
     private static Diagnosed Down(string netns, string link, string @object, string? path = null) =>
-        Diagnosed.Error("link.down", @object, $"interface {link} in namespace {netns} is down", null,
+        DoctorChecks.LinkDown.Diagnose(@object, $"interface {link} in namespace {netns} is down", null,
             $"ip -n {netns} link set {link} up", () =>
             {
                 using var opened = NamespaceReading.Open(path ?? NamedNamespaces.PathOf(netns));
                 using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, opened);
                 new RouteLinks(socket).Set(link, new LinkChange { Up = true });
-            });
+            })
+            .Concerning(SubjectsOf(link));
+
+    private static string[] SubjectsOf(string link) => link == ObjectNames.Tunnel ? [Subjects.VxlanDevice] : [];
 }

@@ -56,7 +56,7 @@ internal static class LinkSettingChecks
             if (read(name) != "0")
                 continue;
             var dotted = $"net.ipv4.conf.{link}.forwarding";
-            yield return Diagnosed.Error("host.sysctl", dotted,
+            yield return DoctorChecks.HostSysctl.Diagnose(dotted,
                 $"{dotted} is 0: packets that arrive on {link} are not forwarded, so egress from containers fails",
                 $"net.ipv4.ip_forward is {all}", $"sysctl -w {dotted}={value}, and check /etc/sysctl.d for a setting that resets it",
                 () => write(name, value));
@@ -83,13 +83,14 @@ internal static class LinkSettingChecks
         if (away.Count == 0)
             yield break;
         var dotted = $"net.ipv4.conf.{arrival.Name}.rp_filter";
-        yield return Diagnosed.Error("host.rp-filter", dotted,
+        yield return DoctorChecks.HostRpFilter.Diagnose(dotted,
             $"the strict reverse path filter on {arrival.Name} drops packets " +
                 $"from {string.Join(", ", away.Select(node => node.Name))}, because the route back goes " +
                     $"through {string.Join(", ", away.Select(node => host.NameOf(host.RouteTo(node.Address)!.Interface)).Distinct())}",
             $"rp_filter is {Text.Or(own)} for {arrival.Name}, {Text.Or(all)} for " +
                 $"all; {string.Join(", ", away.Select(node => $"{node.Address} matches route {host.RouteTo(node.Address)!.Destination}"))}",
-            $"sysctl -w {dotted}=2 (loose), or route traffic to these nodes through {arrival.Name}", () => write(name, "2"));
+            $"sysctl -w {dotted}=2 (loose), or route traffic to these nodes through {arrival.Name}", () => write(name, "2"))
+            .Concerning(away.Select(node => Subjects.Node(node.Name)));
     }
 
     /// <summary>No probe can stand for an outside client, so this goes by the kernel's counter.</summary>
@@ -104,11 +105,12 @@ internal static class LinkSettingChecks
         if (routes.Count == 0 || KernelCounters.ReversePathDrops(input.Node.Host) is not (> 0 and var drops))
             yield break;
         var dotted = $"net.ipv4.conf.{arrival.Name}.rp_filter";
-        yield return Diagnosed.Warning("host.rp-filter", dotted,
+        yield return DoctorChecks.HostRpFilter.Diagnose(dotted,
             $"the strict reverse path filter drops clients that arrive on {arrival.Name} and are routed through another interface: " +
             string.Join(", ", routes.Select(route => $"{route.Destination} dev {input.Host.NameOf(route.Interface)}")),
             $"it has dropped {Text.Number(drops)} packets on this host since boot (counter IPReversePathFilter)",
-            $"if such clients use published ports or floating VIPs, route them through {arrival.Name}, or run 'sysctl -w {dotted}=2'");
+            $"if such clients use published ports or floating VIPs, route them through {arrival.Name}, or run 'sysctl -w {dotted}=2'")
+                .AsWarning();
     }
 
     // The kernel takes the higher of the two (Documentation/networking/ip-sysctl.rst).

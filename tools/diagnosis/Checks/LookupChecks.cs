@@ -10,7 +10,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// <summary>Looks up a name of the cluster in each container of this node, as its programs would.</summary>
 internal static class LookupChecks
 {
-    private const string Check = "endpoint.lookup";
+    private static readonly DoctorCheck Check = DoctorChecks.EndpointLookup;
     private const int DnsPort = 53;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
@@ -44,7 +44,7 @@ internal static class LookupChecks
             return null;
         var user = $"user {Text.Number(resolver.User)}";
         if (!resolver.IsReadable)
-            return Diagnosed.Error(Check, endpoint.Name, "only root can resolve names in the container",
+            return Check.Diagnose(endpoint.Name, "only root can resolve names in the container",
                 $"{user} cannot read its resolv.conf",
                 $"chmod 644 {resolver.File}");
         if (Resolve(endpoint, resolver, name) is not var (asked, server, result)
@@ -52,11 +52,11 @@ internal static class LookupChecks
             return null;
         if (result.Message is not null)
             return Misresolved(endpoint, resolver, name, new ContainerLookup(asked, server, result), ours.Contains(server));
-        var verdict = probes?.Follow(Check, new ProbePacket(ProbeProtocol.Udp, null, server, DnsPort), ProbePath.InNetwork(endpoint),
+        var verdict = probes?.Follow(Check.Id, new ProbePacket(ProbeProtocol.Udp, null, server, DnsPort), ProbePath.InNetwork(endpoint),
             (netns, probe) => ProbeSender.Send(netns, probe, resolver.User));
         // A name with an outside search domain waits for the upstream servers, which have their own check.
         var isForwarded = asked != name && !asked.EndsWith(node.Snapshot.ClusterDomain, StringComparison.Ordinal);
-        return Diagnosed.Error(Check, endpoint.Name, $"the container's DNS query for {asked} to {server} gets no answer",
+        return Check.Diagnose(endpoint.Name, $"the container's DNS query for {asked} to {server} gets no answer",
             $"as {user}: {(verdict is { IsAnswered: false } ? verdict.Evidence : result.Problem)}",
             verdict?.Cause?.Remedy ?? "check the container's resolv.conf and routes, and any dns finding of 'overlaynet doctor'")
             // A server that only answers may have a firewall that lets nothing else out.
@@ -76,7 +76,7 @@ internal static class LookupChecks
 
     /// <param name="subject">What the message calls <paramref name="name"/>.</param>
     public static Diagnosed Captured(Endpoint endpoint, ContainerResolver resolver, string subject, string name, ContainerLookup lookup) =>
-        Diagnosed.Error("endpoint.search", endpoint.Name,
+        DoctorChecks.EndpointSearch.Diagnose(endpoint.Name,
             $"in the container, {subject} resolves to {lookup.Result.Addresses[0]} by the search domain {lookup.Name[(name.Length + 1)..]}",
             $"{lookup.Server} answers for {lookup.Name}", $"lower 'options ndots' in {resolver.File}, or remove that search domain");
 
@@ -85,11 +85,11 @@ internal static class LookupChecks
         var answer = Text.Or(string.Join(", ", lookup.Result.Addresses), lookup.Result.Message!.Rcode);
         var evidence = $"{lookup.Server} answers {lookup.Name} with {answer}";
         return lookup.Name != name && lookup.Result.Addresses.Count > 0
-            ? Diagnosed.Error("endpoint.search", endpoint.Name,
+            ? DoctorChecks.EndpointSearch.Diagnose(endpoint.Name,
                 $"in the container, {name} resolves to {answer} outside the cluster, " +
                     $"by the search domain {lookup.Name[(name.Length + 1)..]}",
                 evidence, $"add 'options ndots:0' to {resolver.File}, or put the network's domain first in its search list")
-            : Diagnosed.Error(Check, endpoint.Name, $"in the container, {name} does not resolve to its address", evidence, isOurs
+            : Check.Diagnose(endpoint.Name, $"in the container, {name} does not resolve to its address", evidence, isOurs
                 ? $"compare with 'overlaynet dns query --explain --from {endpoint.Name} {name}', and look for a rule that redirects " +
                     $"DNS with 'overlaynet trace --udp {endpoint.Name} {new IPEndPoint(lookup.Server, DnsPort)}'"
                 : $"put the network's name server before {lookup.Server} in {resolver.File}");

@@ -38,7 +38,7 @@ internal static class NameChecks
                 if (taken.Count == 0)
                     continue;
                 var service = owners[taken[0]].First().Name;
-                yield return Diagnosed.Error("dns.name-clash", endpoint.Name,
+                yield return DoctorChecks.DnsNameClash.Diagnose(endpoint.Name,
                     $"in network {network.Name}, this endpoint uses the name {Quoted(taken)} of service '{service}' but is not one of " +
                         "its backends; the name resolves to the service only, except on nodes with an older release",
                     $"on node {NodeOf(snapshot, endpoint)}, names: {string.Join(", ", endpoint.Aliases.Prepend(endpoint.Name))}",
@@ -67,7 +67,7 @@ internal static class NameChecks
         {
             var (_, endpoint, network) = container.First();
             var hidden = container.Select(item => item.Name).ToList();
-            yield return Diagnosed.Warning("dns.hidden-name", endpoint.Name,
+            yield return DoctorChecks.DnsHiddenName.Diagnose(endpoint.Name,
                 $"this endpoint has the alias {Quoted(hidden)}, " +
                     $"so containers in network {network.Name} reach this endpoint instead of the external host of that name",
                 $"in external DNS, {string.Join(", ", hidden.Select(name => $"{name} is {string.Join(", ", found[name])}"))}",
@@ -84,7 +84,7 @@ internal static class NameChecks
         let missing = DockerRedirect.Missing(endpoint)
         // The redirect is removed before the container has left its last network.
         where missing is not null && input.Later()?.Endpoints.Any(now => now.Id == endpoint.Id && now.Netns == endpoint.Netns) != false
-        select Diagnosed.Error("dns.redirect", endpoint.Name, DockerRedirect.Problem, missing, DockerRedirect.Remedy);
+        select DoctorChecks.DnsRedirect.Diagnose(endpoint.Name, DockerRedirect.Problem, missing, DockerRedirect.Remedy);
 
     /// <summary>The node itself sees outside names whatever containers are called.</summary>
     private static List<string> Outside(CheckupInput input, string name) =>

@@ -50,19 +50,21 @@ internal static class NodeChecks
                 continue;
             if (node.State != NodeState.Ready || silence > SilentSeconds)
             {
-                yield return Diagnosed.Error("node.silent", node.Name,
+                yield return DoctorChecks.NodeSilent.Diagnose(node.Name,
                     $"no heartbeat from {node.Name}" +
                         $"{(silence is { } s ? string.Create(CultureInfo.InvariantCulture, $" for {s:0} s") : "")}: " +
                         "the node or its daemon is down, frozen or unreachable; its containers may still be serving traffic",
                     $"the node's last recorded state is {Output.Text.Word(node.State)}",
-                    $"run 'overlaynet doctor' on {node.Name}; the command works even if the daemon is down");
+                    $"run 'overlaynet doctor' on {node.Name}; the command works even if the daemon is down")
+                    .Concerning(Subjects.Node(node.Name));
             }
             if (node.Lag > 0 && silence is not null)
             {
-                yield return Diagnosed.Warning("node.lag", node.Name,
+                yield return DoctorChecks.NodeLag.Diagnose(node.Name,
                     string.Create(CultureInfo.InvariantCulture,
                         $"the node is {node.Lag} revisions behind the managers' cluster state, at revision {node.AppliedRevision}"), null,
-                    $"run 'overlaynet status' on {node.Name} to see whether it reaches the managers and can apply changes");
+                    $"run 'overlaynet status' on {node.Name} to see whether it reaches the managers and can apply changes")
+                    .Concerning(Subjects.Node(node.Name));
             }
             if (node.ClockSkewMs is { } skew && Math.Abs(skew) > SkewMilliseconds)
                 yield return Skewed(node.Name, skew);
@@ -73,8 +75,8 @@ internal static class NodeChecks
 
     private static (string, string) Name(Diagnosed diagnosed) => (diagnosed.Finding.Check, diagnosed.Finding.Object);
 
-    private static Diagnosed Skewed(string node, double milliseconds) => Diagnosed.Error(
-        "clock.skew", node, string.Create(CultureInfo.InvariantCulture,
+    private static Diagnosed Skewed(string node, double milliseconds) =>
+        DoctorChecks.ClockSkew.Diagnose(node, string.Create(CultureInfo.InvariantCulture,
             $"the node's clock is {Math.Abs(milliseconds) / 1000:0.0} s {(milliseconds > 0 ? "ahead of" : "behind")} the manager's"),
         null, $"start time synchronisation on {node} (chrony, systemd-timesyncd); certificates and event times need an accurate clock");
 }

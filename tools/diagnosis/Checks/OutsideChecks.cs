@@ -14,7 +14,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// </summary>
 internal static class OutsideChecks
 {
-    private const string Lost = "outside.lost", Firewall = "firewall.forward";
+    private static readonly DoctorCheck Lost = DoctorChecks.OutsideLost, Firewall = DoctorChecks.FirewallForward;
     private const int Https = 443;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
@@ -30,7 +30,7 @@ internal static class OutsideChecks
         return SideBySide.Run([.. sources], one =>
                 Test(input, one.Network, [.. reached[one.Source.AddressFamily].Select(probe => probe with { Source = one.Source })])
                 ?? Predict(input, one.Network, one.Source.AddressFamily))
-            .OfType<Diagnosed>().OrderBy(found => found.Finding.Severity != "error");
+            .OfType<Diagnosed>().OrderBy(found => found.Finding.Severity != Severity.Error);
     }
 
     private static Diagnosed? Test(CheckupInput input, NetworkView view, List<ProbePacket> probes)
@@ -39,18 +39,18 @@ internal static class OutsideChecks
         if (probes.Count == 0 || ProbeSender.SendAll(netns, probes).Contains(SendOutcome.Answered) || !input.Remains(view))
             return null;
         var (name, version) = (view.Network.Name, probes[0].Destination.AddressFamily == AddressFamily.InterNetwork ? "IPv4" : "IPv6");
-        var verdict = input.Probes.Follow(Lost, probes[0], ProbePath.InNetwork(view.Own!));
+        var verdict = input.Probes.Follow(Lost.Id, probes[0], ProbePath.InNetwork(view.Own!));
         var tested = string.Join(", ", probes.Select(
             probe => $"{(probe.Protocol == ProbeProtocol.Icmp ? "gateway" : "name server")} {probe.Destination}"));
         if (verdict.IsAnswered)
             return null;
         if (verdict.Cause is { IsAllowlist: true })
-            return Diagnosed.Warning("outside.untested", name,
+            return DoctorChecks.OutsideUntested.Diagnose(name,
                 $"egress was not tested: the firewall allows only some destinations, and not {tested}", verdict.Evidence,
                 "if that is intended, test an allowed destination with 'overlaynet trace CONTAINER ADDRESS:PORT'");
         return verdict.IsHostRuleOf(input.Node.Name)
-            ? Diagnosed.Error(Firewall, name, Blocks(verdict.Leg!.IsReply), verdict.Evidence, verdict.Cause!.Remedy)
-            : Diagnosed.Error(Lost, name, $"containers of network {name} cannot reach {tested} over {version}, although this host can",
+            ? Firewall.Diagnose(name, Blocks(verdict.Leg!.IsReply), verdict.Evidence, verdict.Cause!.Remedy)
+            : Lost.Diagnose(name, $"containers of network {name} cannot reach {tested} over {version}, although this host can",
                 verdict.Evidence, verdict.Cause?.Remedy ?? "look just after the point where the packet was last seen")
                 // A firewall beyond the host may treat containers differently on purpose, if it can tell them from the host.
                 .WarningIf(verdict.IsSkipped || (verdict is { HasLeftHost: true, Leg.LastSource: { } source }
@@ -73,8 +73,8 @@ internal static class OutsideChecks
         return RulesetWalk.Predict(rules, reply with { State = "established" }, "forward") is { } back ? Predicted(back, isReply: true)
             : null;
 
-        Diagnosed Predicted(Refusal stop, bool isReply) => Diagnosed.Warning(Firewall, view.Network.Name, Blocks(isReply), stop.Prediction,
-            stop.ForwardRemedy($"{(isReply ? "oifname" : "iifname")} \"{transit}\""));
+        Diagnosed Predicted(Refusal stop, bool isReply) => Firewall.Diagnose(view.Network.Name, Blocks(isReply), stop.Prediction,
+            stop.ForwardRemedy($"{(isReply ? "oifname" : "iifname")} \"{transit}\"")).AsWarning();
     }
 
     private static string Blocks(bool isReply) =>

@@ -12,7 +12,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// <summary>Tests the overlay path to every other node: reachability, loss, full-sized packets and TCP checksums.</summary>
 internal sealed class PathChecks(CheckupInput input)
 {
-    private const string Check = "vxlan.path";
+    private static readonly DoctorCheck Check = DoctorChecks.VxlanPath;
     private const int MaxLossMeasurements = 32;
 
     // Networks share the tunnel to a node, so one fault there is followed once.
@@ -84,9 +84,9 @@ internal sealed class PathChecks(CheckupInput input)
         var (lost, counted, open) = Lost(counts, Self, node);
         // That node's own checks explain a tunnel that cannot start, and are all that an earlier release offers.
         var theirs = counts is not null && verdict is { MissedBy: null, Cause: null or { IsBareReason: true } }
-            ? input.Theirs(node)?.FirstOrDefault(StopsTunnels)
+            ? input.Theirs(node)?.FirstOrDefault(finding => Causes.StopsOverlay(finding, Self))
             : null;
-        return Diagnosed.Error(Check, path.Name,
+        return Check.Diagnose(path.Name,
             $"{path.To} on node {node} does not answer through VXLAN{lost}{(theirs is null ? "" : $"; on {node}: {theirs.Message}")}",
             $"{verdict.Evidence}{counted}{(underlay ? "" : $"; underlay address {path.Peer.Address} does not answer either")}" +
                 (theirs?.Evidence is { } evidence ? $"; {node}: {evidence}" : ""),
@@ -96,50 +96,55 @@ internal sealed class PathChecks(CheckupInput input)
                 : verdict.HasLeftHost || (path.View.Network.Encrypted && verdict.Leg is { HasLeft: true })
                     ? $"check that the route{(verdict.Missing.Count == 0 ? "" : $", the firewall of {node}")} and the network between " +
                         $"the hosts pass UDP port {Text.Number(path.Port)} {open}"
-                    : $"run 'overlaynet doctor' on {node} too, and look just after the point where the packet was last seen"));
+                    : $"run 'overlaynet doctor' on {node} too, and look just after the point where the packet was last seen"))
+            .Concerning(Subjects.Node(path.Peer.Name));
     }
 
     private Diagnosed Lossy(OverlayPath path, int lost)
     {
         const int sent = 2 * LossProbe.Count;
-        var verdict = input.Probes.Follow("vxlan.loss", path.Echo, path.Route, ProbeSender.SendBurst, isPartial: true);
-        return Diagnosed.Error("vxlan.loss", path.Name,
+        var verdict = input.Probes.Follow(DoctorChecks.VxlanLoss.Id, path.Echo, path.Route, ProbeSender.SendBurst, isPartial: true);
+        return DoctorChecks.VxlanLoss.Diagnose(path.Name,
             $"{Text.Percent((double)lost / sent)} of the packets to and from node {path.Peer.Name} are lost",
             $"{Text.Number(lost)} of {Text.Number(sent)} test packets got no reply; " + (verdict.Cause is not null ? verdict.Evidence
                 : string.Join("; ", verdict.Missing.DefaultIfEmpty("neither node was seen to drop a probe"))),
             verdict.RemedyOn(Self)
                 ?? "check the counters of both hosts ('ip -s link', 'tc -s qdisc') and the links and switches between them")
+            .Concerning(Subjects.Node(path.Peer.Name))
             .WarningIf(lost < sent / 10);
     }
 
     private Diagnosed? TooLarge(OverlayPath path, int size)
     {
-        var verdict = input.Probes.Follow("vxlan.mtu", path.Echo, path.Route,
+        var verdict = input.Probes.Follow(DoctorChecks.VxlanMtu.Id, path.Echo, path.Route,
             (netns, probe) => ProbeSender.Send(netns, probe, echoBytes: size));
-        return verdict.IsAnswered ? null : Diagnosed.Error("vxlan.mtu", path.Name,
+        return verdict.IsAnswered ? null : DoctorChecks.VxlanMtu.Diagnose(path.Name,
             $"packets of {Text.Number(size)} bytes do not reach node {path.Peer.Name}, but small packets do", verdict.Evidence,
             verdict.Cause is { IsRule: true } ? verdict.RemedyOn(Self)!
                 : path.Peer.UnderlayMtu is > 0 and var mtu && mtu < size
                     ? $"raise the underlay MTU of {path.Peer.Name}, which is {Text.Number(mtu)}, " +
                         "or re-create the network with a smaller --mtu"
-                : "re-create the network with a smaller --mtu, or raise the MTU of the switches and routers between the nodes");
+                : "re-create the network with a smaller --mtu, or raise the MTU of the switches and routers between the nodes")
+            .Concerning(Subjects.Node(path.Peer.Name));
     }
 
     private Diagnosed? NoTcp(OverlayPath path)
     {
-        var verdict = input.Probes.Follow("vxlan.checksum", new(ProbeProtocol.Tcp, path.From, path.To, LossProbe.Port), path.Route,
+        var verdict =
+            input.Probes.Follow(DoctorChecks.VxlanChecksum.Id, new(ProbeProtocol.Tcp, path.From, path.To, LossProbe.Port), path.Route,
             (netns, probe) =>
                 ProbeSender.Send(netns, probe) is var outcome && outcome == SendOutcome.Refused ? SendOutcome.Answered : outcome);
-        return verdict.IsAnswered ? null : Diagnosed.Error("vxlan.checksum", path.Name,
+        return verdict.IsAnswered ? null : DoctorChecks.VxlanChecksum.Diagnose(path.Name,
             $"ping reaches node {path.Peer.Name} through VXLAN, but TCP does not", verdict.Evidence,
             verdict.Cause is { IsBareReason: false } ? verdict.RemedyOn(Self)!
                 : $"ip netns exec {path.View.Netns} ethtool -K {ObjectNames.Tunnel} tx off (rules out faulty checksum offload; " +
-                    "do the same on the underlay interface, and on both nodes)");
+                    "do the same on the underlay interface, and on both nodes)")
+            .Concerning(Subjects.Node(path.Peer.Name));
     }
 
     private ProbeVerdict FollowOnce(OverlayPath path)
     {
-        ProbeVerdict Follow() => input.Probes.Follow(Check, path.Echo, path.Route);
+        ProbeVerdict Follow() => input.Probes.Follow(Check.Id, path.Echo, path.Route);
         var (first, verdict) = _followed.GetOrAdd(path.Tunnel, (path, new(Follow)));
         return first.Name == path.Name || verdict.Value.Leg is { IsTunnelled: true } ? verdict.Value : Follow();
     }
@@ -154,12 +159,4 @@ internal sealed class PathChecks(CheckupInput input)
             followed.Path.View.Network.Encrypted) into rule
         select TunnelFirewall.Blocked(rule.Key.Encrypted, rule.First().Port, rule.Key.IsReply, rule.Select(path => path.Peer),
             rule.Key.Evidence, rule.Key.Remedy);
-
-    private bool StopsTunnels(Finding finding) => finding.Check switch
-    {
-        "firewall.vxlan" or "firewall.tunnel" or "host.rp-filter" or "host.route" =>
-            $"{finding.Object} {finding.Message}".Split([' ', ',', ':']).Contains(Self),
-        "vxlan.port" or "host.underlay" or "vxlan.clash" => true,
-        _ => false,
-    };
 }

@@ -13,7 +13,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// </summary>
 internal static class PublishedChecks
 {
-    private const string Check = "published.port", Firewall = "firewall.published";
+    private static readonly DoctorCheck Check = DoctorChecks.PublishedPort, Firewall = DoctorChecks.FirewallPublished;
 
     /// <returns>Each finding with the ID of its service.</returns>
     public static List<(string ServiceId, Diagnosed Found)> Run(CheckupInput input)
@@ -51,17 +51,18 @@ internal static class PublishedChecks
     {
         var ((service, port, node), sender, outcome) = results[0];
         var (number, nodes) = (Text.Number(port.Published), string.Join(", ", results.Select(result => result.Port.Node.Name)));
-        var verdict = input.Probes.Follow(Check, results[0].Port.Probe, ProbePath.BetweenHosts(sender.Id, node.Id, service.NetworkId));
+        var verdict = input.Probes.Follow(Check.Id, results[0].Port.Probe, ProbePath.BetweenHosts(sender.Id, node.Id, service.NetworkId));
         if (verdict.IsAnswered)
             return null;
         if (sender.Id != node.Id && verdict.MayAffectOnly(sender.Name))
-            return Diagnosed.Warning("published.filtered", number,
+            return DoctorChecks.PublishedFiltered.Diagnose(number,
                 $"published port {number} of service {service.Name} at {nodes} is closed to {sender.Name}; other clients may reach it",
                 verdict.Evidence, "if that is not intended: " +
-                    (verdict.RemedyOn(input.Node.Name) ?? $"allow TCP port {number} in the network between the hosts"));
+                    (verdict.RemedyOn(input.Node.Name) ?? $"allow TCP port {number} in the network between the hosts"))
+                .Concerning(results.Select(result => result.Port.Node.Name).Append(sender.Name).Select(Subjects.Node));
         if (verdict.IsHostRuleOf(input.Node.Name) && node.Id == input.Node.NodeId)
             return Blocked($"TCP {number}", verdict.Evidence, verdict.Cause!.Remedy);
-        return Diagnosed.Error(Check, number, $"published port {number} of service {service.Name} " +
+        return Check.Diagnose(number, $"published port {number} of service {service.Name} " +
                 $"{(outcome == SendOutcome.Refused ? "refuses connections" : "does not answer")} at {nodes}",
             $"tested from {sender.Name}; {verdict.Evidence}",
             outcome == SendOutcome.Refused && verdict is { Cause.IsBareReason: true, Leg.Place: "" }
@@ -79,7 +80,7 @@ internal static class PublishedChecks
         .Take(1);
 
     private static Diagnosed Blocked(string ports, string evidence, string remedy) =>
-        Diagnosed.Error(Firewall, ports, $"this host's firewall blocks connections to published ports: {ports}", evidence, remedy);
+        Firewall.Diagnose(ports, $"this host's firewall blocks connections to published ports: {ports}", evidence, remedy);
 
     private static IEnumerable<PortAttempt> Ports(RegistrySnapshot snapshot) =>
         from backends in ServiceBackends.OfAll(snapshot)

@@ -13,7 +13,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// </summary>
 internal static class RemoteServerChecks
 {
-    private const string Check = "backend.stuck";
+    private static readonly DoctorCheck Check = DoctorChecks.BackendStuck;
     private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(400);
 
     // A busy server has a queue too, so the repeated probe waits longer for its turn.
@@ -33,7 +33,7 @@ internal static class RemoteServerChecks
         using var netns = NamedNamespaces.OpenPinned(view.Netns);
         if (HalfClose(netns, probe) != SendOutcome.TimedOut)
             return null;
-        var verdict = input.Probes.Follow(Check, probe, ProbePath.InNetwork(view.Own!, backend.Endpoint), HalfClose, isPartial: true);
+        var verdict = input.Probes.Follow(Check.Id, probe, ProbePath.InNetwork(view.Own!, backend.Endpoint), HalfClose, isPartial: true);
         return verdict.Cause is not { IsBacklog: true } ? null
             : (backend.Service, ServerChecks.Finding(backend, verdict.Summary, verdict.RemedyOn(input.Node.Name)!));
     }

@@ -11,7 +11,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// <summary>The host's routes to the other nodes, as the kernel looks them up, and those that overlap a network.</summary>
 internal static class RouteChecks
 {
-    private const string Overlap = "host.route-overlap";
+    private static readonly DoctorCheck Overlap = DoctorChecks.HostRouteOverlap;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
@@ -22,17 +22,19 @@ internal static class RouteChecks
         if (!input.Host.Links.Any(link => link.Kind == "vrf")
             && routes.Lookup(new FlowTuple(self.HostAddress, self.HostAddress, FilteredPacket.Udp, 0, PacketDecoder.IanaVxlanPort))
                 is { Route.Type: RouteType.Unicast } own)
-            return [Diagnosed.Error("host.route", self.Name, $"this host does not route its own address {self.HostAddress} to itself",
+            return [DoctorChecks.HostRoute.Diagnose(self.Name, $"this host does not route its own address {self.HostAddress} to itself",
                 own.Text,
-                "check 'ip rule' for the rule 'from all lookup local', and 'ip route show table local' for the address")];
+                "check 'ip rule' for the rule 'from all lookup local', and 'ip route show table local' for the address")
+                .Concerning(Subjects.Node(self.Name))];
         return
             from node in input.OtherNodes
             let failure = routes.Lookup(new FlowTuple(self.HostAddress, node.Address, FilteredPacket.Udp, 0, PacketDecoder.IanaVxlanPort))
                 .Failure
             where failure is not null
-            select Diagnosed.Error("host.route", node.Name,
+            select DoctorChecks.HostRoute.Diagnose(node.Name,
                 $"this host cannot reach {node.Name} at {node.Address}: packets are {failure.Text}",
-                null, failure.Remedy);
+                null, failure.Remedy)
+                .Concerning(Subjects.Node(node.Name));
     }
 
     /// <summary>Routes of the host that overlap a network on this node, or an encrypted one anywhere: every node guards those.</summary>
@@ -61,14 +63,14 @@ internal static class RouteChecks
         if (Kernel.NetworkPrefix.IsDefaultRoute(route.Destination))
             return null;
         if (input.Networks.All(view => view.Network.Id != network.Id))
-            return Diagnosed.Warning(Overlap, network.Name,
+            return Overlap.Diagnose(network.Name,
                 $"{overlap}; the network is encrypted, so this host cannot reach those addresses outside it", null,
                 $"if hosts outside the cluster have addresses in {subnet}, {move}");
         // A summary, such as 10.0.0.0/8 through a router or a VPN, does not say that anything has an address in the subnet.
         var isConnected = input.Host.Addresses.Any(entry => entry.Interface == route.Interface
             && entry.PrefixLength == route.Destination.PrefixLength && route.Destination.Contains(entry.Address));
         return !isConnected && route.Destination.PrefixLength < subnet.PrefixLength ? null
-            : Diagnosed.Warning(Overlap, network.Name, $"{overlap}, so containers cannot reach outside hosts that have such addresses",
+            : Overlap.Diagnose(network.Name, $"{overlap}, so containers cannot reach outside hosts that have such addresses",
                 null,
                 $"if they need to, {move}");
     }

@@ -14,7 +14,7 @@ internal static class RuntimeStateChecks
         from backend in backends.All.OrderBy(backend => backend.Name, StringComparer.Ordinal)
         where backend.Runtime == RuntimeState.Paused || (backend.Runtime is RuntimeState.Starting or RuntimeState.Stopping
             && now.ToUnixTimeMilliseconds() - backend.StateSinceUnixMs > Grace.TotalMilliseconds)
-        select Diagnosed.Warning("service.backend", backends.Service.Name,
+        select DoctorChecks.ServiceBackend.Diagnose(backends.Service.Name,
             $"backend {backend.Name} of service {backends.Service.Name} gets no new connections: {backend.Runtime.Explain()}", null,
             Remedy(backend));
 

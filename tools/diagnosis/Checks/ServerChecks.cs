@@ -58,7 +58,7 @@ internal static class ServerChecks
     }
 
     public static Diagnosed Finding(BackendAttempt backend, string evidence, string remedy) =>
-        Diagnosed.Error("backend.stuck", backend.Endpoint.Name,
+        DoctorChecks.BackendStuck.Diagnose(backend.Endpoint.Name,
             $"{backend.Endpoint.Name}{(backend.Node is null ? "" : $" on {backend.Node}")} listens on port {Text.Number(backend.Port)} " +
             $"but does not accept connections, so some connections to service {backend.Service.Name} hang", evidence,
             $"{remedy}; until then, stop new connections with 'overlaynet endpoint drain {backend.Endpoint.Name}'");

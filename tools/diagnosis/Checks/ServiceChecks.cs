@@ -30,7 +30,8 @@ internal static class ServiceChecks
         // What has ended, was drained or has come back meanwhile is no fault.
         List<Diagnosed> judged = Judge(snapshot, input.Now).Any() ? [.. Judge(input.Later() ?? snapshot, input.Now, snapshot)] : [];
         // A port cannot answer better than its backends, unless a rule in front of them blocks it.
-        ports.RemoveAll(port => port.Found.Finding.Check == "published.port" && backends.Exists(one => one.ServiceId == port.ServiceId));
+        ports.RemoveAll(port => port.Found.Finding.Is(DoctorChecks.PublishedPort)
+            && backends.Exists(one => one.ServiceId == port.ServiceId));
         return [.. judged, .. judged.Count > 0 ? failing : [], .. backends.Concat(ports).Select(one => one.Found)];
     }
 
@@ -67,7 +68,7 @@ internal static class ServiceChecks
         (ProbeVerdict, string?) Follow(BackendAttempt backend)
         {
             var view = networks[backend.Service.NetworkId];
-            var verdict = input.Probes.Follow("backend.silent",
+            var verdict = input.Probes.Follow(DoctorChecks.BackendSilent.Id,
                 new ProbePacket(ProbeProtocol.Tcp, view.SourceFor(backend.Address), backend.Address, backend.Port),
                 ProbePath.InNetwork(view.Own!, backend.Endpoint));
             return (verdict, verdict.RemedyOn(input.Node.Name));
@@ -87,7 +88,7 @@ internal static class ServiceChecks
             if ((earlier is null ? backends : earlier.GetValueOrDefault(service.Id)) is not { } then)
                 continue;
             foreach (var backend in backends.Unresolved.IntersectBy(then.Unresolved.Select(one => one.Place()), one => one.Place()))
-                yield return Diagnosed.Warning("service.backend", service.Name,
+                yield return DoctorChecks.ServiceBackend.Diagnose(service.Name,
                     $"backend {backend.Place()} of service {service.Name} gets no connections: " +
                         "its host name does not resolve to a usable address",
                     null, $"see 'overlaynet events' for the DNS error, and try 'dig {backend.Host}' on a manager");
@@ -106,12 +107,12 @@ internal static class ServiceChecks
             var remedy = $"run 'overlaynet service backends {service.Name}' to see the health check results; then start the servers, " +
                 "or correct the health check with 'overlaynet service update'";
             if (failed.Count == members.Count && (backends.InPanic || backends.ActiveRemote is null))
-                yield return Diagnosed.Error("service.down", service.Name,
+                yield return DoctorChecks.ServiceDown.Diagnose(service.Name,
                     $"service {service.Name} is down{since}: " + (members.Count == 1
                         ? "its only backend fails its health check"
                         : $"all {Text.Number(members.Count)} backends fail their health check"), names, remedy);
             else if (failed.Any(backend => now.ToUnixTimeMilliseconds() - backend.StateSinceUnixMs > Passing.TotalMilliseconds))
-                yield return Diagnosed.Warning("service.backend", service.Name,
+                yield return DoctorChecks.ServiceBackend.Diagnose(service.Name,
                     $"{Text.Number(failed.Count)} of {Text.Number(members.Count)} backends of service {service.Name} " + backends switch
                     {
                         { InPanic: true } => $"fail their health check{since}, but still get connections (panic mode)",
@@ -147,16 +148,17 @@ internal static class ServiceChecks
                 return null;
             var name = $"{endpoint.Name}{(node is null or "" ? "" : $" on {node}")}";
             if (verdict is { Cause.IsAllowlist: true, Leg.Place.Length: > 0 })
-                return Diagnosed.Warning("backend.filtered", endpoint.Name,
+                return DoctorChecks.BackendFiltered.Diagnose(endpoint.Name,
                     $"{name} was not tested: its firewall admits only some clients to port {Text.Number(port)}", verdict.Evidence,
                     $"if that is intended, test an allowed client with 'overlaynet trace CONTAINER {service.Name}'");
             if (endpoint.Kind == EndpointKind.External && !refused && verdict is { IsAnswered: false })
-                return Diagnosed.Error("backend.silent", endpoint.Name,
+                return DoctorChecks.BackendSilent.Diagnose(endpoint.Name,
                     $"{name} does not answer this node, so connections from here to service {service.Name} fail", verdict.Evidence,
                     remedy ?? "check that the server runs, and that its firewall admits this node if the service has clients here")
                     .WarningIf(verdict.HasLeftHost);
             var drain = $"until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}'";
-            return verdict is { IsAnswered: true } ? null : Diagnosed.Error(refused ? "backend.refused" : "backend.silent", endpoint.Name,
+            return verdict is { IsAnswered: true }
+                ? null : (refused ? DoctorChecks.BackendRefused : DoctorChecks.BackendSilent).Diagnose(endpoint.Name,
                 $"{name} {(refused ? "refuses connections on" : "does not answer at")} {address} port {Text.Number(port)}: {share}",
                 !isDeaf ? verdict?.Evidence
                     : others!.Count > 0 ? $"the server listens on {string.Join(", ", others)} only"

@@ -32,7 +32,7 @@ internal static class SourcePorts
                 && Attempt.Connect(client, null, probe.Destination, probe.Port) != SocketError.AddressNotAvailable)
                 return null;
         }
-        return Diagnosed.Error("client.ports", from.Name,
+        return DoctorChecks.ClientPorts.Diagnose(from.Name,
             $"the container has used up its ephemeral ports, so it cannot connect to {new IPEndPoint(probe.Destination, probe.Port)}",
             $"ip_local_port_range is {client.Run(() => Sysctl.Read(PortRange))?.Replace('\t', '-')}",
             $"find the program with '{place.Enter}ss -antup', or widen that range");

@@ -20,7 +20,7 @@ internal static class StateChecks
         if (!Directory.Exists(state))
             yield break;
         if (SnapshotProblem(Path.Combine(state, "snapshot.json")) is { } problem)
-            yield return Diagnosed.Error("state.snapshot", Path.Combine(state, "snapshot.json"),
+            yield return DoctorChecks.StateSnapshot.Diagnose(Path.Combine(state, "snapshot.json"),
                 "the cached cluster state cannot be read, so a restarted daemon would not work until it reaches a manager",
                 problem, "restart overlaynetd while a manager is reachable, or wait for the next cluster change, which rewrites the file");
         foreach (var finding in Disk(state, new DriveInfo(state).AvailableFreeSpace))
@@ -51,10 +51,10 @@ internal static class StateChecks
         var remedy = $"free disk space on the file system of {directory} (see 'df {directory}')";
         var message = string.Create(CultureInfo.InvariantCulture, $"only {free / 1024.0 / 1024:0.0} MB of disk space is free");
         if (free < NoRoom)
-            yield return Diagnosed.Error("state.disk", directory, $"{message}, so the daemon may be unable to save cluster state", null,
+            yield return DoctorChecks.StateDisk.Diagnose(directory, $"{message}, so the daemon may be unable to save cluster state", null,
                 remedy);
         else if (free < LittleRoom)
-            yield return Diagnosed.Warning("state.disk", directory, message, null, remedy);
+            yield return DoctorChecks.StateDisk.Diagnose(directory, message, null, remedy).AsWarning();
     }
 
     public static IEnumerable<Diagnosed> Certificate(string path, DateTimeOffset end, DateTimeOffset now)
@@ -65,15 +65,15 @@ internal static class StateChecks
                 "a manager renews its own, and a worker must join again as 'overlaynet status' says, which keeps its containers";
         var when = end.ToUniversalTime().ToString("yyyy-MM-dd HH:mm'Z'", CultureInfo.InvariantCulture);
         if (end <= now)
-            yield return Diagnosed.Error("certificate.expired", path, $"the certificate expired on {when}, so managers refuse this node",
+            yield return DoctorChecks.CertificateExpired.Diagnose(path, $"the certificate expired on {when}, so managers refuse this node",
                 null, remedy);
         else if (end - now < Soon)
-            yield return Diagnosed.Warning("certificate.expiring", path, $"the certificate expires on {when}", null, remedy);
+            yield return DoctorChecks.CertificateExpiring.Diagnose(path, $"the certificate expires on {when}", null, remedy);
     }
 
     /// <summary>Whoever made it had a later clock: this one is behind, or that one was ahead.</summary>
-    public static Diagnosed NotYetValid(string path, DateTimeOffset begin, DateTimeOffset now) => Diagnosed.Error(
-        "clock.certificate", path, string.Create(CultureInfo.InvariantCulture,
+    public static Diagnosed NotYetValid(string path, DateTimeOffset begin, DateTimeOffset now) =>
+        DoctorChecks.ClockCertificate.Diagnose(path, string.Create(CultureInfo.InvariantCulture,
             $"this host's clock is behind: the certificate is not valid until {begin.UtcDateTime:yyyy-MM-dd HH:mm}Z " +
             $"but the clock says {now.UtcDateTime:yyyy-MM-dd HH:mm}Z, so TLS connections with other nodes fail"),
         null, "set the clock, and start time synchronisation (chrony, systemd-timesyncd)");

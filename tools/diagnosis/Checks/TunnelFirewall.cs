@@ -9,9 +9,10 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 internal static class TunnelFirewall
 {
     public static Diagnosed Blocked(bool encrypted, int port, bool isInbound, IEnumerable<Node> peers, string evidence, string remedy) =>
-        Diagnosed.Error(encrypted ? "firewall.tunnel" : "firewall.vxlan",
+        (encrypted ? DoctorChecks.FirewallTunnel : DoctorChecks.FirewallVxlan).Diagnose(
             $"UDP {Text.Number(port)} {(isInbound ? "from" : "to")} {string.Join(", ", peers.Select(peer => peer.Name))}",
-            $"this host's firewall blocks {(encrypted ? "WireGuard" : "VXLAN")}", evidence, remedy);
+            $"this host's firewall blocks {(encrypted ? "WireGuard" : "VXLAN")}", evidence, remedy)
+            .Concerning(peers.Select(peer => Subjects.Node(peer.Name)));
 
     /// <summary>For nodes that share no network with this one yet, so that no probe can go to them.</summary>
     public static IEnumerable<Diagnosed> Predict(CheckupInput input, Ruleset rules, Node self)

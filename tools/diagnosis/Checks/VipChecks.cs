@@ -36,23 +36,23 @@ internal static class VipChecks
         foreach (var vip in vips)
         {
             if (vip.Unheld)
-                yield return Diagnosed.Error("vip.unheld", vip.Name,
+                yield return DoctorChecks.VipUnheld.Diagnose(vip.Name,
                     "no node holds the floating VIP, so its addresses do not answer" +
                         (vip.Mode == FloatingVipMode.Fenced ? "" : " unless a VRRP router outside the cluster holds them"),
                     vip.Failure, $"run 'overlaynet vip explain {vip.Name}' on each of its nodes, and fix the cause on one of them");
             foreach (var failure in vip.Ownership?.TakeoverFailures ?? [])
-                yield return Diagnosed.Error("vip.takeover", vip.Name,
+                yield return DoctorChecks.VipTakeover.Diagnose(vip.Name,
                     $"the takeover program is failing on {failure.Node}, so traffic for the floating VIP may not reach that node",
                     failure.Reason, $"fix {vip.OnTakeover ?? "the program"} on {failure.Node}; the daemon runs it again until it succeeds");
             if (vip.Ownership?.Holders is [_, _, ..] holders)
-                yield return Diagnosed.Error("vip.two-owners", vip.Name,
+                yield return DoctorChecks.VipTwoOwners.Diagnose(vip.Name,
                     $"{string.Join(" and ", holders)} each hold the floating VIP (split brain)", null,
                     "check that VRRP (IP protocol 112) passes between them; " +
                         $"'overlaynet vip update --mode fenced {vip.Name}' prevents two holders");
             foreach (var node in vip.Ownership?.Unconverted ?? [])
-                yield return Diagnosed.Warning("vip.unconverted", vip.Name, node.ToString(), null, VipUnconvertedNode.Remedy);
+                yield return DoctorChecks.VipUnconverted.Diagnose(vip.Name, node.ToString(), null, VipUnconvertedNode.Remedy);
             foreach (var risk in vip.Risks)
-                yield return Diagnosed.Warning("vip.single-point", vip.Name, risk.Message, null, risk.Remedy);
+                yield return DoctorChecks.VipSinglePoint.Diagnose(vip.Name, risk.Message, null, risk.Remedy);
         }
     }
 
@@ -69,7 +69,7 @@ internal static class VipChecks
             {
                 if (holder?.NodeId == input.Node.NodeId
                     && input.Vips.FirstOrDefault(known => known.Name == vip.Name) is { State: "holder", SecondsInState: > 2 })
-                    yield return Diagnosed.Error("vip.missing", vip.Name,
+                    yield return DoctorChecks.VipMissing.Diagnose(vip.Name,
                         $"this node holds the floating VIP, but no interface has its address {address}", null,
                         $"overlaynet vip explain {vip.Name}");
                 continue;
@@ -78,7 +78,7 @@ internal static class VipChecks
                 continue;
             var link = input.Host.NameOf(entry.Interface);
             var path = input.Node.Host.Path;
-            yield return Diagnosed.Error("vip.two-owners", vip.Name,
+            yield return DoctorChecks.VipTwoOwners.Diagnose(vip.Name,
                 $"floating VIP address {address} is on {link} of this node, but the floating VIP is assigned to " +
                     $"{(holder?.NodeId is { } id ? input.Node.NodeNameOf(id) : "nobody")}, so two nodes may answer for it",
                 $"{entry.Address}/{Text.Number(entry.PrefixLength)} on {link}",
@@ -93,12 +93,12 @@ internal static class VipChecks
 
     public static IEnumerable<Diagnosed> Alarms(IEnumerable<VipExplanation> vips) => vips
         .Where(vip => vip.State == "refused")
-        .Select(vip => Diagnosed.Error("vip.refused", vip.Name, vip.Reason, null, $"overlaynet vip explain {vip.Name}"));
+        .Select(vip => DoctorChecks.VipRefused.Diagnose(vip.Name, vip.Reason, null, $"overlaynet vip explain {vip.Name}"));
 
     /// <summary>VIPs whose fence depends on the host's ruleset.</summary>
     public static IEnumerable<Diagnosed> Fallbacks(IEnumerable<VipExplanation> vips) => vips.SelectMany(vip => vip.Alarms
         .Where(alarm => alarm.StartsWith(KernelGate.FallbackPrefix, StringComparison.Ordinal))
-        .Select(alarm => Diagnosed.Warning("vip.nft-fence", vip.Name, alarm, vip.Gate,
+        .Select(alarm => DoctorChecks.VipNftFence.Diagnose(vip.Name, alarm, vip.Gate,
             "fix the reported cause; until then, drain this node before reloading its firewall")));
 
     /// <summary>Routers that are none of the cluster's and use a VRID of ours.</summary>
@@ -117,7 +117,7 @@ internal static class VipChecks
                 || !said.Add((vip.Name, ip.Source)))
                 continue;
             // Nodes of the cluster speak from an address that the registry has, or from one that the holder announced.
-            yield return Diagnosed.Error("vrrp.foreign", vip.Name,
+            yield return DoctorChecks.VrrpForeign.Diagnose(vip.Name,
                 $"{ip.Source} advertises VRID {Text.Number(advert.VirtualRouterId)} on {@interface} but is not a node of this cluster",
                 $"VRRP version {Text.Number(advert.Version)}, priority {Text.Number(advert.Priority)}, " +
                     $"addresses {string.Join(", ", advert.Addresses)}, from {packet.Ethernet?.Source}",

@@ -11,7 +11,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// </summary>
 internal static class VipGatewayChecks
 {
-    private const string Check = "vip.gateway";
+    private static readonly DoctorCheck Check = DoctorChecks.VipGateway;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
@@ -37,9 +37,9 @@ internal static class VipGatewayChecks
             || ProbeSender.Send(input.Node.Host, probe) == SendOutcome.Answered)
             return null;
         // What this host's firewall does to a ping says nothing about the router. A reply to a wrong MAC address reaches no hook.
-        return input.Probes.Follow(Check, probe, ProbePath.BetweenHosts(input.Node.NodeId, null))
+        return input.Probes.Follow(Check.Id, probe, ProbePath.BetweenHosts(input.Node.NodeId, null))
             is ({ HasLeftHost: true } or { Leg: { IsReply: true, LastSeen: null } }) and var verdict
-            ? Diagnosed.Warning(Check, vip.Name, $"gateway {probe.Destination} answers {own}, but not the floating VIP {probe.Source}, " +
+            ? Check.Diagnose(vip.Name, $"gateway {probe.Destination} answers {own}, but not the floating VIP {probe.Source}, " +
                 "so clients behind it may not reach this node", verdict.Evidence,
                 $"check that the router's neighbour entry for {probe.Source} has the MAC address " +
                 $"{input.Host.Having(probe.Source!)!.Mac}, and that the network accepts this source address")

@@ -9,7 +9,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// <summary>Pings each floating VIP and connects to its ports, from a node that does not hold it.</summary>
 internal static class VipReachability
 {
-    private const string Check = "vip.unreachable";
+    private static readonly DoctorCheck Check = DoctorChecks.VipUnreachable;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
@@ -28,7 +28,7 @@ internal static class VipReachability
             from target in sent.Where(batch => batch.Second is null).SelectMany(batch => batch.First).DistinctBy(target => target.Vip.Id)
             // A daemon that is down has a finding of its own.
             where input.Node.Condition == DaemonCondition.Running && input.Probes.Remote.IsReachable(target.Sender)
-            select Diagnosed.Warning("vip.untested", target.Vip.Name,
+            select DoctorChecks.VipUntested.Diagnose(target.Vip.Name,
                 $"the floating VIP was not tested: {target.Sender.Name} could not send the probes", null,
                 $"run 'overlaynet doctor' on {target.Sender.Name}; if it runs an earlier release, upgrade it first"));
     }
@@ -65,17 +65,17 @@ internal static class VipReachability
     private static Diagnosed? Explain(CheckupInput input, List<Target> failed)
     {
         var (vip, holder, sender, probe, service) = failed[0];
-        var verdict = input.Probes.Follow(Check, probe, ProbePath.BetweenHosts(sender.Id, holder.Id, service?.NetworkId));
+        var verdict = input.Probes.Follow(Check.Id, probe, ProbePath.BetweenHosts(sender.Id, holder.Id, service?.NetworkId));
         if (verdict.IsAnswered || (service is null && IsPingFiltered(input, failed[0], verdict))
             || (input.Later() is { } later && (HolderOf(later, vip)?.Id != holder.Id || later.Vips.All(known => known.Id != vip.Id))))
             return null;
         if (!IsOnLink(vip, sender) && (verdict.Leg?.Node != holder.Name || verdict.Cause is not { IsRule: true }))
-            return holder.Id != input.Node.NodeId ? null : Diagnosed.Warning("vip.untested", vip.Name,
+            return holder.Id != input.Node.NodeId ? null : DoctorChecks.VipUntested.Diagnose(vip.Name,
                 $"the floating VIP does not answer {sender.Name}, but no other available node is known to be on its network",
                 verdict.Evidence, $"test {probe.Destination} from one of its clients");
         var tested = failed.Select(one => one.Service is null ? $"ping to {one.Probe.Destination}"
             : $"{one.Probe.Destination} port {Text.Number(one.Probe.Port)}");
-        return Diagnosed.Error(Check, vip.Name,
+        return Check.Diagnose(vip.Name,
             $"{holder.Name} holds the floating VIP, but it does not answer {sender.Name}: {string.Join(", ", tested)}", verdict.Evidence,
             verdict.RemedyOn(input.Node.Name) is { } remedy
                 ? (verdict.MayAffectOnly(sender.Name) ? "if that is not intended: " : "") + remedy

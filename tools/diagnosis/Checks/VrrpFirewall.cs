@@ -13,7 +13,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// </summary>
 internal static class VrrpFirewall
 {
-    private const string Check = "firewall.vrrp";
+    private static readonly DoctorCheck Check = DoctorChecks.FirewallVrrp;
     private const string Message = "this host's firewall blocks VRRP (IP protocol 112), so nodes miss each other's advertisements";
     private const int MaxWatchMs = 2000, MarginMs = 200, MaxParallel = 16;
 
@@ -39,9 +39,9 @@ internal static class VrrpFirewall
             Thread.Sleep(Math.Min(one.Vip.AdvertMs + MarginMs, MaxWatchMs));
             var legs = observer.Finish().Legs;
             return legs.Select(leg => leg.Stop).FirstOrDefault(stop => stop is { IsRule: true }) is { } seen
-                ? Diagnosed.Error(Check, one.Vip.Name, Message, $"an advertisement was {seen.Text}", seen.Remedy)
+                ? Check.Diagnose(one.Vip.Name, Message, $"an advertisement was {seen.Text}", seen.Remedy)
                 : legs.Any(leg => leg.IsReply == one.IsInbound && Sender().Equals(leg.LastSource)) ? null
-                    : Diagnosed.Warning(Check, one.Vip.Name, Message, one.Rule.Prediction, one.Rule.Remedy("meta l4proto 112"));
+                    : Check.Diagnose(one.Vip.Name, Message, one.Rule.Prediction, one.Rule.Remedy("meta l4proto 112")).AsWarning();
 
             IPAddress Sender() => one.IsInbound ? one.Probe.Destination : one.Probe.Source!;
         }, MaxParallel).OfType<Diagnosed>();

@@ -95,26 +95,14 @@ internal sealed class KernelAndDisk
         Checked = ["daemon.alive", "desired-state.namespaces"],
         Findings =
         [
-            new Finding
-            {
-                Severity = "error",
-                Check = "daemon.alive",
-                Object = "overlaynetd",
-                Message = why,
-                Remedy = _pid is null
+            DoctorChecks.DaemonAlive.Found("overlaynetd", why, null,
+                _pid is null
                     ? "start overlaynetd; the daemon takes over the existing kernel configuration"
                     : $"inspect the hung daemon (process {_pid.Value.ToString(CultureInfo.InvariantCulture)}), or kill and restart it; " +
-                        "container connections stay open",
-            },
+                        "container connections stay open"),
             .. _differences.Select(
-                difference => new Finding
-                {
-                    Severity = "error",
-                    Check = "desired-state.namespaces",
-                    Object = _state,
-                    Message = difference,
-                    Remedy = "start overlaynetd; the daemon repairs the kernel configuration when it starts",
-                }),
+                difference => DoctorChecks.DesiredStateNamespaces.Found(_state, difference, null,
+                    "start overlaynetd; the daemon repairs the kernel configuration when it starts")),
         ],
     };
 

@@ -6,14 +6,15 @@ namespace OverlayNet.Tools.Diagnosis.Readings;
 /// <param name="Fix">Does it; null: only a person may.</param>
 internal sealed record Diagnosed(Finding Finding, Action? Fix = null)
 {
-    public static Diagnosed Error(string check, string @object, string message, string? evidence, string remedy, Action? fix = null) =>
-        new(Make("error", check, @object, message, evidence, remedy), fix);
+    public Diagnosed AsWarning() => WarningIf(true);
 
-    public static Diagnosed Warning(string check, string @object, string message, string? evidence, string remedy, Action? fix = null) =>
-        new(Make("warning", check, @object, message, evidence, remedy), fix);
+    public Diagnosed WarningIf(bool condition) => this with { Finding = Finding.WarningIf(condition) };
 
-    public Diagnosed WarningIf(bool condition) => condition ? this with { Finding = Finding with { Severity = "warning" } } : this;
+    public Diagnosed Concerning(params IEnumerable<string> subjects) => this with { Finding = Finding.Concerning(subjects) };
+}
 
-    private static Finding Make(string severity, string check, string @object, string message, string? evidence, string remedy) =>
-        new() { Severity = severity, Check = check, Object = @object, Message = message, Evidence = evidence, Remedy = remedy };
+internal static class DoctorCheckExtensions
+{
+    public static Diagnosed Diagnose(this DoctorCheck check, string @object, string message, string? evidence, string remedy,
+        Action? fix = null) => new(check.Found(@object, message, evidence, remedy), fix);
 }

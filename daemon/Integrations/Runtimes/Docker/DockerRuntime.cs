@@ -102,32 +102,22 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
     public IEnumerable<Finding> Examine(string? pluginError)
     {
         if (pluginError is not null)
-            yield return Finding("error", "docker.plugin", _pluginSocket,
+            yield return DoctorChecks.DockerPlugin.Found(_pluginSocket,
                 "the Docker network driver is not listening on its socket", pluginError,
                 "check the setting docker.plugin in overlaynetd.yaml");
         if (_follower.State.Error is { } error)
-            yield return Finding("warning", "docker.api", _follower.State.Text,
+            yield return DoctorChecks.DockerApi.Found(_follower.State.Text,
                 "the Docker API is unavailable: container names, labels, health and stop signals are not picked up, nor are new networks",
                 error,
                 "check that dockerd is running and that the setting docker.socket in overlaynetd.yaml is correct");
         foreach (var problem in _follower.Problems)
-            yield return Finding("warning", "docker.container", "containers", problem, null, null);
+            yield return DoctorChecks.DockerContainer.Found("containers", problem, null, null);
         foreach (var (network, problem) in _mirror.SwarmProblems)
-            yield return Finding("warning", "docker.network", network, problem, null, null);
+            yield return DoctorChecks.DockerNetwork.Found(network, problem, null, null);
         foreach (var (network, reason) in _mirror.Missing)
-            yield return Finding("warning", "docker.network", network, "the network could not be created in Docker on this host", reason,
+            yield return DoctorChecks.DockerNetwork.Found(network, "the network could not be created in Docker on this host", reason,
                 "rename or remove the conflicting Docker network, or use the overlay network only with 'overlaynet attach'");
     }
-
-    private static Finding Finding(string severity, string check, string @object, string message, string? evidence, string? remedy) => new()
-    {
-        Severity = severity,
-        Check = check,
-        Object = @object,
-        Message = message,
-        Evidence = evidence,
-        Remedy = remedy,
-    };
 
     private static partial class Log
     {

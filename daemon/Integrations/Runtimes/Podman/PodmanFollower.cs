@@ -83,17 +83,11 @@ internal sealed class PodmanFollower : IAsyncDisposable
     public IEnumerable<Finding> Examine()
     {
         if (Error is { } error)
-            yield return new Finding
-            {
-                Severity = "warning",
-                Check = "podman.api",
-                Object = Name,
-                Message = "the podman API is unavailable: container labels, host names, health and stops are not picked up",
-                Evidence = error,
-                Remedy = "run 'systemctl restart podman.socket', and check the setting podman.socket in overlaynetd.yaml",
-            };
+            yield return DoctorChecks.PodmanApi.Found(Name,
+                "the podman API is unavailable: container labels, host names, health and stops are not picked up", error,
+                "run 'systemctl restart podman.socket', and check the setting podman.socket in overlaynetd.yaml");
         foreach (var problem in _containers.Problems)
-            yield return new Finding { Severity = "warning", Check = "podman.container", Object = "containers", Message = problem };
+            yield return DoctorChecks.PodmanContainer.Found("containers", problem, null, null);
     }
 
     private void OnEvent(DockerEvent entry)

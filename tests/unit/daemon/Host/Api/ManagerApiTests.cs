@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Http;
 using static OverlayNet.Contracts.OverlayNetJson;

@@ -1,0 +1,27 @@
+namespace OverlayNet.Contracts;
+
+/// <summary>An entry of <see cref="DoctorChecks"/>.</summary>
+/// <param name="Severity">Of its findings, unless one lowers it or the health summary gives its own.</param>
+/// <param name="IsRepairedByResync">A running daemon removes the fault when it compares the kernel with the desired state.</param>
+public sealed record DoctorCheck(string Id, string Severity, bool IsRepairedByResync)
+{
+    public Finding Found(string @object, string message, string? evidence, string? remedy) =>
+        new() { Severity = Severity, Check = Id, Object = @object, Message = message, Evidence = evidence, Remedy = remedy };
+}
+
+public static class Severity
+{
+    public const string Error = "error", Warning = "warning", Info = "info";
+}
+
+/// <summary>The values of <see cref="Finding.About"/>.</summary>
+public static class Subjects
+{
+    public const string Managers = "managers", VxlanDevice = "vxlan-device";
+
+    public static string Node(string name) => $"node/{name}";
+
+    public static string Network(string name) => $"network/{name}";
+
+    public static string Endpoint(string name) => $"endpoint/{name}";
+}
