@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
+using System.Text.Json;
 using System.Text.Json.Serialization;
 
 namespace OverlayNet.Contracts;
@@ -17,6 +18,19 @@ public sealed record ErrorBody
 
     /// <summary>What to do next.</summary>
     public string? Remedy { get; init; }
+
+    /// <returns>Null: the answer is not ours, such as a proxy's page, or the empty 404 of an earlier release.</returns>
+    public static async Task<ErrorBody?> ReadAsync(HttpResponseMessage response, CancellationToken cancel)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(cancel), OverlayNetJson.Default.ErrorBody);
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
 }
 
 /// <summary>The settings of a new endpoint that its node passes on to a manager unchanged.</summary>

@@ -5,6 +5,8 @@ namespace OverlayNet.Contracts;
 /// <summary>The options of a service. docs/internals/architecture.md shows how to add one.</summary>
 public static class ServiceOptions
 {
+    public const int MaxAffinitySeconds = 86400;
+
     /// <summary>Of --allow-from.</summary>
     public const int MaxAllowedSubnets = 1024, MaxBackends = 256, MaxAliases = 1024, MaxPorts = 4096;
 
@@ -61,7 +63,7 @@ public static class ServiceOptions
             .Stored((Service service) => service.Scheduler),
         new SpecOption("--affinity", nameof(ServiceSpec.AffinitySeconds), Seconds,
             "Session affinity: keep sending a client to the same backend for this long; 0 turns affinity off.")
-        { Range = (0, 86400) }
+        { Range = (0, MaxAffinitySeconds) }
             .Stored((Service service) => service.AffinitySeconds, (service, value) => service with { AffinitySeconds = value }),
         SpecOption.Of<BalancerKind>("--balancer", nameof(ServiceSpec.Balancer),
             "Kernel load balancer that implements the service VIP; auto follows each node's vip.balancer setting and kernel support.")

@@ -243,7 +243,17 @@ public sealed class NfExpressions
     }
 
     /// <param name="size">Octets of each number: 2, 4 or 8.</param>
-    public NfExpressions HostToNetwork(int source, int register, int length, int size) => ByteOrder(source, register, length, size, 1);
+    public NfExpressions HostToNetwork(int source, int register, int length, int size)
+    {
+        const uint hostToNetwork = 1;
+        var w = Begin("byteorder", stackalloc byte[96]);
+        w.U32BigEndian(1, Register(source));
+        w.U32BigEndian(2, Register(register));
+        w.U32BigEndian(3, hostToNetwork);
+        w.U32BigEndian(4, (uint)length);
+        w.U32BigEndian(5, (uint)size);
+        return End(ref w);
+    }
 
     /// <summary>Adds to, updates in or deletes from a dynamic set.</summary>
     public NfExpressions Dynset(NfDynset operation, string set, int keyRegister, int? dataRegister = null, TimeSpan timeout = default)
@@ -374,17 +384,6 @@ public sealed class NfExpressions
             w.U32BigEndian(5, Register(port));
         if (flags != NfNatFlags.None)
             w.U32BigEndian(7, (uint)flags);
-        return End(ref w);
-    }
-
-    private NfExpressions ByteOrder(int source, int register, int length, int size, uint operation)
-    {
-        var w = Begin("byteorder", stackalloc byte[96]);
-        w.U32BigEndian(1, Register(source));
-        w.U32BigEndian(2, Register(register));
-        w.U32BigEndian(3, operation);
-        w.U32BigEndian(4, (uint)length);
-        w.U32BigEndian(5, (uint)size);
         return End(ref w);
     }
 

@@ -232,8 +232,7 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
     // Off the routers' thread: what the store does on its caller's thread must not hold adverts up.
     private async Task TryAsync(Func<CancellationToken, Task> call, bool registry = true)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stopped.Token);
-        limit.CancelAfter(_config.Timing.CommitTimeout);
+        using var limit = _stopped.Token.WithTimeout(_config.Timing.CommitTimeout);
         try
         {
             await Task.Run(() => call(limit.Token), limit.Token);

@@ -49,8 +49,7 @@ public static class JoinClient
     {
         var (parsed, manager) = (ParseToken(token), ParseHost(host));
         Names.Label("nodeName", details.NodeName);
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        timeout.CancelAfter(RequestTimeout);
+        using var timeout = cancel.WithTimeout(RequestTimeout);
         try
         {
             using var authority = await ShakeAsync(

@@ -32,9 +32,7 @@ public sealed class EventLog : IDisposable
     private const int MaxWaiting = 10_000;
     private readonly Lock _lock = new(), _fileLock = new();
     private readonly Queue<ClusterEvent> _waiting = new();
-    private readonly Signal _wake = new();
-    private readonly Thread _writer;
-    private volatile bool _stopping;
+    private readonly LoopThread _thread = new("events");
     private FileStream _file;
     private readonly ChangeSignal _appended = new();
     private long _sequence;
@@ -59,8 +57,7 @@ public sealed class EventLog : IDisposable
         }
         _file = OpenToAppend(path);
         DropTornLine();
-        _writer = Supervisor.Thread("events", Write, () => _stopping);
-        _writer.Start();
+        _thread.Start(Write);
     }
 
     /// <summary>The state directory that it is in.</summary>
@@ -104,7 +101,7 @@ public sealed class EventLog : IDisposable
             _waiting.Enqueue(recorded);
             if (_waiting.Count > MaxWaiting)
                 _waiting.Dequeue();
-            _wake.Set();
+            _thread.Wake();
             _appended.Set();
             return recorded;
         }
@@ -144,12 +141,10 @@ public sealed class EventLog : IDisposable
     /// <summary>Writes what waits, as far as the disk takes it.</summary>
     public void Dispose()
     {
-        _stopping = true;
-        _wake.Set();
         if (_overflow is { IsValueCreated: true })
             _overflow.Value.Dispose();
         // A disk that hangs must not hold up the daemon's end.
-        if (!_writer.Join(StopTimeout))
+        if (!_thread.Stop(StopTimeout))
             return;
         _file.Dispose();
     }
@@ -180,16 +175,16 @@ public sealed class EventLog : IDisposable
                 _waiting.TryPeek(out next);
             if (next is null)
             {
-                if (_stopping)
+                if (_thread.IsStopping)
                     return;
-                _wake.Wait(Timeout.InfiniteTimeSpan);
+                _thread.Wait(Timeout.InfiniteTimeSpan);
                 continue;
             }
             if (!TryWrite(next))
             {
-                if (_stopping)
+                if (_thread.IsStopping)
                     return;
-                _wake.Wait(Retry);
+                _thread.Wait(Retry);
                 continue;
             }
             lock (_lock)

@@ -72,8 +72,7 @@ internal static class ClusterEvents
     /// <summary>A manager that does not answer in time is left out: its events are on its disk.</summary>
     private static async Task<List<ClusterEvent>> KeptOfAsync(HttpClient http, Node manager, string? since, CancellationToken cancel)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(Timeout);
+        using var limit = cancel.WithTimeout(Timeout);
         var events = new List<ClusterEvent>();
         try
         {

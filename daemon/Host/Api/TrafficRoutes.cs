@@ -44,8 +44,7 @@ internal static class TrafficRoutes
         var local = daemon.RequireMember();
         var snapshot = local.Follower.Current;
         var service = Resolve.Service(snapshot, call.Route("ref"), call.Query("network"));
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
-        timeout.CancelAfter(Timeout);
+        using var timeout = call.Aborted.WithTimeout(Timeout);
         var nodes = snapshot.DataNodes.Where(node => LocalNetworks.Builds(snapshot, node.Id, snapshot.Networks[service.NetworkId]))
             .OrderBy(node => node.Name, StringComparer.Ordinal).ToList();
         var answers = new NodeTraffic[nodes.Count];

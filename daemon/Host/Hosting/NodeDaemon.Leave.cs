@@ -83,7 +83,7 @@ internal sealed partial class NodeDaemon
             // Gone already: removed on a manager, or by an attempt that did not come to its end.
             if (response.IsSuccessStatusCode || response.StatusCode is HttpStatusCode.NotFound or HttpStatusCode.Gone)
                 return null;
-            var said = ErrorOf(await response.Content.ReadAsStringAsync(cancellation));
+            var said = await ErrorBody.ReadAsync(response, cancellation);
             if (said?.Code == Managers.ManagerRemoval.PendingCode)
                 return null;
             if (!force && said?.Code is ErrorCodes.NoQuorum or ErrorCodes.ManagersNotReady)
@@ -115,17 +115,5 @@ internal sealed partial class NodeDaemon
                 throw new RegistryException(e.Status, refusal);
         }
         return refusal with { Message = $"the managers still list this node ({refusal.Message})", Remedy = $"run {later}" };
-    }
-
-    private static ErrorBody? ErrorOf(string body)
-    {
-        try
-        {
-            return JsonSerializer.Deserialize(body, OverlayNetJson.Default.ErrorBody);
-        }
-        catch (JsonException)
-        {
-            return null;
-        }
     }
 }

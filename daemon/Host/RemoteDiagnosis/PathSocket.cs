@@ -58,8 +58,7 @@ internal sealed class PathSocket : IDisposable
     /// <summary>Sends all datagrams, and counts those of the other end until all are there or the time is over.</summary>
     public async Task<int> ExchangeAsync(int port, CancellationToken cancel)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(Timeout);
+        using var limit = cancel.WithTimeout(Timeout);
         var counting = CountAsync(limit.Token);
         for (byte i = 0; i < Count; i++)
         {

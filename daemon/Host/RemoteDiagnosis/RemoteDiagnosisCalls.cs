@@ -21,7 +21,7 @@ internal static class RemoteDiagnosisCalls
         NodesApi.Clock.Answer(async call =>
         {
             var node = Other(daemon, call);
-            using var limit = Limit(call);
+            using var limit = call.Aborted.WithTimeout(Timeout);
             var clock = HostPort.Of(node).ToUri(NodeToNodeApi.Clock.Target);
             return await AskAsync(node, () => NodeClock.CompareAsync(daemon.NodeHttp, node.Name, clock, limit.Token), call.Aborted);
         }),
@@ -35,7 +35,7 @@ internal static class RemoteDiagnosisCalls
                 var network = Resolve.Network(local.Follower.Current,
                     call.Query("network") ?? throw Refuse.Invalid("invalid-query", "network", null, "the parameter is required",
                         "give the name of the network to test"));
-                using var limit = Limit(call);
+                using var limit = call.Aborted.WithTimeout(Timeout);
                 return await AskAsync(node, () => ProbeAsync(daemon, node, network, (int)family, limit.Token), call.Aborted);
             }),
         NodesApi.Doctor.Answer(call => RelayAsync(daemon, call, NodeToNodeApi.Doctor)),
@@ -50,7 +50,7 @@ internal static class RemoteDiagnosisCalls
         HttpContent? body = null)
     {
         var node = Other(daemon, call);
-        using var limit = Limit(call);
+        using var limit = call.Aborted.WithTimeout(Timeout);
         return await AskAsync(node, () => SendAsync(daemon, node, operation, body, limit.Token), call.Aborted);
     }
 
@@ -104,13 +104,6 @@ internal static class RemoteDiagnosisCalls
         }
     }
 
-    private static CancellationTokenSource Limit(ApiCall call)
-    {
-        var limit = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
-        limit.CancelAfter(Timeout);
-        return limit;
-    }
-
     private static Node Other(ILocalNode daemon, ApiCall call)
     {
         var local = daemon.RequireMember();
@@ -147,15 +140,8 @@ internal static class RemoteDiagnosisCalls
 
     private static async Task<RegistryException> RefusedAsync(Node node, HttpResponseMessage response, CancellationToken cancel)
     {
-        try
-        {
-            if (JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(cancel), Default.ErrorBody) is { } error)
-                return new RegistryException((int)response.StatusCode, error);
-        }
-        catch (JsonException)
-        {
-            // An older daemon's: it has no such route.
-        }
+        if (await ErrorBody.ReadAsync(response, cancel) is { } error)
+            return new RegistryException((int)response.StatusCode, error);
         return Refuse.Conflict("node-refuses", "node", node.Name, $"the node's daemon answered with HTTP status {(int)response.StatusCode}",
             "check with 'overlaynet node ls' whether that node runs an older release");
     }

@@ -57,8 +57,7 @@ internal sealed class CatalogSync(IConsulNode agent, RegistrationStore store, Ti
 
     private async Task SyncAsync(CancellationToken stop)
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        timeout.CancelAfter(PassTimeout);
+        using var timeout = stop.WithTimeout(PassTimeout);
         var (all, snapshot, refusals) = (store.All, agent.Cluster.Committed, new List<string>());
         var canPublish = OlderManager(snapshot) is null;
         try

@@ -26,8 +26,7 @@ internal sealed class CheckProbe(CheckDefinition check, CheckedContainer? contai
 
     public async Task<(string Status, string Output)> RunAsync(CancellationToken stop)
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        timeout.CancelAfter(check.Timeout);
+        using var timeout = stop.WithTimeout(check.Timeout);
         try
         {
             return await (check.Type switch

@@ -10,7 +10,7 @@ namespace OverlayNet.Daemon.Federation;
 /// <summary>What this cluster tells a peer, and what it takes from one. Pure.</summary>
 internal static class Offers
 {
-    private const int MaxAuthorityCharacters = 16384, MaxAffinitySeconds = 86400;
+    private const int MaxAuthorityCharacters = 16384;
 
     /// <summary>Before anything is exported or imported.</summary>
     public static PeerSite Site(Snapshot snapshot, string authorities) => new(authorities,
@@ -100,7 +100,7 @@ internal static class Offers
             Names.Labels("exports", export.Name.Split('/'));
             // An import takes these ports over: none may be one that this cluster's nodes would publish.
             Require("ports", PortSpecs.Parse(export.Ports, PublishMode.Ingress).All(port => port is { Published: 0, Further: 0 }));
-            Require("affinity", export.AffinitySeconds is >= 0 and <= MaxAffinitySeconds
+            Require("affinity", export.AffinitySeconds is >= 0 and <= ServiceOptions.MaxAffinitySeconds
                 && (export.Scheduler is null || ImportSettings.IsHash(export.Scheduler)));
         }
         Require("usage", site.Usage is not { } usage || (usage.Exports.Count <= PeeringRules.MaxNumbers

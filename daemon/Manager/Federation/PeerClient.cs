@@ -48,8 +48,7 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
             using var request = new HttpRequestMessage(method, $"https://{managers[index]}{path}");
             request.Content = body.Length > 0 ? JsonBody.Of(body) : null;
             request.Headers.Authorization = secret is null ? null : new(PeerSecrets.Scheme, secret);
-            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-            timeout.CancelAfter(isCommand ? CommandTimeout : RequestTimeout);
+            using var timeout = cancel.WithTimeout(isCommand ? CommandTimeout : RequestTimeout);
             try
             {
                 using var response = await _http.SendAsync(request, timeout.Token);

@@ -53,8 +53,7 @@ internal sealed class HealthSharing(Func<Snapshot> registry, string nodeId, Http
 
     private async Task<bool> PostAsync(Node node, List<HealthReport> reports)
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        timeout.CancelAfter(CallTimeout);
+        using var timeout = stop.WithTimeout(CallTimeout);
         try
         {
             using var content = JsonBody.Of(new HealthReports { Reports = reports }, OverlayNetJson.Default.HealthReports);

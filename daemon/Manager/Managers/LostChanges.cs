@@ -48,9 +48,9 @@ internal sealed partial class LostChanges(StoreArchive archive, LostCopy copy, M
         if (isRolledBack && archive.NewestBackup("rebuild")?.FullName is { } path
             && BackupFile.HeaderOf(path) is { } saved && !lost.IsAfter(new RegistryPosition(saved.Incarnation, saved.Revision)))
         {
-            await registry.Reports.NoteAfterRollbackAsync(self.NodeId, RestoreConflicts.Of(self.NodeName,
+            await registry.Reports.NoteAsync(self.NodeId, RestoreConflicts.Of(self.NodeName,
                 $"manager {self.NodeName} had changes that the other managers lost in the rollback, and has saved them",
-                $"to get them back, revocations included, use 'overlaynet restore --force {path}' on {self.NodeName}"), stop);
+                $"to get them back, revocations included, use 'overlaynet restore --force {path}' on {self.NodeName}"), stop, onlyAfterRollback: true);
         }
         else if (time.GetElapsedTime(_waitingSince ??= time.GetTimestamp()) < RebuildTime)
         {

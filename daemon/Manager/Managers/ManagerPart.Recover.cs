@@ -308,8 +308,7 @@ internal sealed partial class ManagerPart
     {
         if (Peers.Last(node.Id) is { Age: var age } && age < ManagerPeers.Fresh)
             return true;
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        timeout.CancelAfter(TimeSpan.FromSeconds(2));
+        using var timeout = cancel.WithTimeout(TimeSpan.FromSeconds(2));
         foreach (var port in new[] { node.ApiPort, _options.EtcdClientPort, _options.EtcdPeerPort })
         {
             using var socket = new System.Net.Sockets.Socket(node.Address.AddressFamily, System.Net.Sockets.SocketType.Stream,

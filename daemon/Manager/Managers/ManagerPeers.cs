@@ -73,8 +73,7 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
 
     private async Task ExchangeAsync(Node node, byte[] report, CancellationToken cancel)
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        timeout.CancelAfter(CallTimeout);
+        using var timeout = cancel.WithTimeout(CallTimeout);
         try
         {
             using var content = JsonBody.Of(report);

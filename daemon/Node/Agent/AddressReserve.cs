@@ -166,7 +166,8 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
         try
         {
             var before = follower.Committed.Reservations;
-            await follower.WaitForAsync(await registry.ChangeReserveAsync(nodeId, request, cancellation), cancellation);
+            var (_, revision) = await registry.SendAsync(AgentsApi.ChangeReserve.For(nodeId), request, cancellation);
+            await follower.WaitForAsync(revision, cancellation);
             if (before == follower.Committed.Reservations)
                 _refusedGrowth = (grow, time.GetTimestamp());
         }

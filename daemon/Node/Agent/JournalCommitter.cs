@@ -81,13 +81,13 @@ internal sealed partial class JournalCommitter(string nodeId, EndpointJournal jo
             return (await registry.UpdateEndpointAsync(id, update, limit)).Revision;
         try
         {
-            return (await registry.CommitEndpointAsync(endpoint, limit)).Revision;
+            return (await registry.SendAsync(AgentsApi.CommitEndpoint.For(endpoint.NodeId), endpoint, limit)).Revision;
         }
         catch (RegistryException e) when (e.Error.Code == "endpoint-differs")
         {
             // The container's previous endpoint, or the result of a request whose answer was lost.
             await registry.DeleteEndpointAsync(id, limit);
-            return (await registry.CommitEndpointAsync(endpoint, limit)).Revision;
+            return (await registry.SendAsync(AgentsApi.CommitEndpoint.For(endpoint.NodeId), endpoint, limit)).Revision;
         }
     }, timeout: null, cancellation);
 

@@ -121,8 +121,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
                 Send(socket, request, targets.Key, size);
         }
         var anybody = new IPEndPoint(IPAddress.IPv6Any, 0);
-        using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        over.CancelAfter(Round);
+        using var over = stop.WithTimeout(Round);
         try
         {
             while (true)

@@ -24,13 +24,11 @@ public sealed partial class Reconciler(SnapshotFollower follower, PlanInputReade
 
     // After a firewall reload the host is without our rules until then.
     private static readonly TimeSpan HostDelay = TimeSpan.FromMilliseconds(2);
-    private readonly Signal _wake = new();
+    private readonly LoopThread _thread = new(Name);
     private readonly Lock _gate = new();
     private readonly List<(long Incarnation, long Revision, long LocalVersion, TaskCompletionSource<ApplyOutcome> Done)> _waiters = [];
     private ImmutableHashSet<string> _stopped = [];
     private ApplyOutcome _last = new();
-    private Thread? _thread;
-    private volatile bool _stopping;
     private long _periodicAt, _repairAt = long.MaxValue;
     private Resync _toRepair = Resync.None;
     private long _comparedRevision = -1, _busySince = Idle, _appliedLocalVersion;
@@ -61,13 +59,12 @@ public sealed partial class Reconciler(SnapshotFollower follower, PlanInputReade
 
     public void Start(CancellationToken cancellation)
     {
-        _thread = Supervisor.Thread(Name, Run, () => _stopping);
-        _thread.Start();
+        _thread.Start(Run);
         _ = new Loop("reconciler's changes", Loop.UntilWoken, Wake) { WakeOn = () => [follower.Changed] }.RunAsync(time, cancellation);
     }
 
     /// <summary>Asks for an application soon, without a resync: what it counts is wanted.</summary>
-    public void Wake() => _wake.Set();
+    public void Wake() => _thread.Wake();
 
     /// <summary>Asks for a resync soon: something of ours may have changed there. Cheap, from any thread.</summary>
     /// <param name="changed">Where; null: anywhere.</param>
@@ -91,7 +88,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, PlanInputReade
                 return;
             _repairAt = soon;
         }
-        _wake.Set();
+        _thread.Wake();
     }
 
     /// <summary>Plans without these endpoints, wherever they are, until told otherwise: their services are stopped on this node.</summary>
@@ -114,25 +111,20 @@ public sealed partial class Reconciler(SnapshotFollower follower, PlanInputReade
                 return Task.FromResult(_last);
             _waiters.Add((follower.Current.Incarnation, revision, localVersion, done));
         }
-        _wake.Set();
+        _thread.Wake();
         return done.Task;
     }
 
-    public void Dispose()
-    {
-        _stopping = true;
-        _wake.Set();
-        _thread?.Join();
-    }
+    public void Dispose() => _thread.Stop();
 
     private void Run()
     {
         var first = true;
-        while (!_stopping)
+        while (!_thread.IsStopping)
         {
             Volatile.Write(ref _busySince, Idle);
-            var asked = _wake.Wait(follower.Synced ? UntilResync() : resyncInterval);
-            if (_stopping || !follower.Synced)
+            var asked = _thread.Wait(follower.Synced ? UntilResync() : resyncInterval);
+            if (_thread.IsStopping || !follower.Synced)
                 continue;
             var resync = TakeResync();
             if (!asked && resync == Resync.None)

@@ -42,7 +42,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly ConcurrentDictionary<string, FloatingVipInstance> _instances = new();
     private readonly ConcurrentDictionary<string, (FloatingVipPlan Plan, string Reason, long At, string? Missing)> _refused = new();
     private readonly ConcurrentDictionary<string, VipStateReporter> _states = new();
-    private readonly Signal _wake = new();
+    private readonly LoopThread _thread = new(Name);
     private readonly LoopGroup _loops;
     private readonly PromisePeers? _peers;
     private readonly FenceWatchdog? _watchdog;
@@ -55,13 +55,11 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private ChangeListener[] _listeners = [];
     private bool _hostChanged;
     private long _repairedAt;
-    private Thread? _thread;
     private Snapshot? _planned;
     private SeenIncarnation _incarnation;
     private string? _journalFailure;
     private HashSet<IPAddress> _heldAtStart = [];
     private IReadOnlyList<FloatingVipPlan> _plans = [];
-    private volatile bool _stopping;
 
     /// <param name="events">Kind, action, object, message, revision.</param>
     /// <param name="watchdog">Device that stands behind the fences; null: none.</param>
@@ -129,9 +127,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
         Supervisor.Guard(Name, "", _dispatcher.Prune);
         _notifier.Start();
         _loops.Start(_store.Loop,
-            new Loop("vip changes", Loop.UntilWoken, _wake.Set) { WakeOn = () => [_follower.Changed], MinPause = Pause });
-        _thread = Supervisor.Thread(Name, Run, () => _stopping);
-        _thread.Start();
+            new Loop("vip changes", Loop.UntilWoken, _thread.Wake) { WakeOn = () => [_follower.Changed], MinPause = Pause });
+        _thread.Start(Run);
     }
 
     /// <summary>Hands every VIP over and ends; the gates stay, shut. Needs the registry to be reachable still.</summary>
@@ -142,11 +139,9 @@ internal sealed partial class FloatingVipRunner : IDisposable
     /// takes them over.</param>
     public void End(bool keepLeases)
     {
-        if (_stopping)
+        if (_thread.IsStopping)
             return;
-        _stopping = true;
-        _wake.Set();
-        _thread?.Join();
+        _thread.Stop();
         _monitor?.Dispose();
         foreach (var listener in _listeners)
             listener.Dispose();
@@ -184,7 +179,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             })
             return;
         if (change.Subject is Kernel.Netlink.Route { Protocol: not VrrpInterface.VirtualProtocol })
-            _wake.Set();
+            _thread.Wake();
         else
             HostChanged();
     }
@@ -192,18 +187,18 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private void HostChanged()
     {
         Volatile.Write(ref _hostChanged, true);
-        _wake.Set();
+        _thread.Wake();
     }
 
     private void Run()
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        while (!_stopping)
+        while (!_thread.IsStopping)
         {
             // What is tracked must be looked at again whatever went wrong with one look.
             Supervisor.Guard(Name, "", () => Pass(socket));
             // A node of a cluster without floating VIPs is woken by what changes that.
-            _wake.Wait(Idle(_follower.Current) ? Timeout.InfiniteTimeSpan : Pause > Look ? Pause : Look);
+            _thread.Wait(Idle(_follower.Current) ? Timeout.InfiniteTimeSpan : Pause > Look ? Pause : Look);
         }
     }
 
@@ -451,7 +446,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     {
         var revision = _follower.Current.Revision;
         Changed?.Invoke();
-        _wake.Set();
+        _thread.Wake();
         var level = action is "alarm" or TakeoverPrograms.Failed ? LogLevel.Warning : LogLevel.Information;
         foreach (var vip in instance.Plan.Vips)
         {

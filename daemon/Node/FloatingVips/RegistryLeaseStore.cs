@@ -54,8 +54,7 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
 
     private async Task FollowAsync(CancellationToken cancellation)
     {
-        using var watchdog = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        watchdog.CancelAfter(Silence);
+        using var watchdog = cancellation.WithTimeout(Silence);
         await foreach (var item in Client.WatchLeasesAsync(nodeId, _after, watchdog.Token))
         {
             watchdog.CancelAfter(Silence);
@@ -106,12 +105,12 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
         private Action<LeaseBid>? _bid;
 
         public async Task<LeaseReading> ReadAsync(string vipSet, CancellationToken cancel) =>
-            Reading(await store.Client.ReadLeaseAsync(set, cancel));
+            Reading(await store.Client.GetAsync(VipsApi.ReadLease.For(set), cancel));
 
         public async Task<(Vip.Fence.CommitOutcome Outcome, long Revision)> CommitAsync(
             string vipSet, LeaseRecord record, long guardRevision, long guardIncarnation, CancellationToken cancel)
         {
-            var answer = await store.Client.CommitLeaseAsync(set, new VipLeaseCommit
+            var (answer, _) = await store.Client.SendAsync(VipsApi.CommitLease.For(set), new VipLeaseCommit
             {
                 Lease = Lease(record),
                 GuardRevision = guardRevision,
@@ -128,7 +127,7 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
         }
 
         public Task PlaceBidAsync(string vipSet, LeaseBid bid, CancellationToken cancel) =>
-            store.Client.PlaceBidAsync(set, new VipBid { NodeId = bid.Node, Priority = bid.Priority }, cancel);
+            store.Client.SendAsync(VipsApi.Bid.For(set), new VipBid { NodeId = bid.Node, Priority = bid.Priority }, cancel);
 
         public IDisposable Watch(string vipSet, Action<LeaseReading> lease, Action<LeaseBid> bid)
         {

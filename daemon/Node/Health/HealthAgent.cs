@@ -198,9 +198,8 @@ internal sealed partial class HealthAgent : IBackendChecks, IHealthViews, IDispo
             return FullReportInterval(targets);
         try
         {
-            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            timeout.CancelAfter(CallTimeout);
-            Take(await _registry.ReportHealthAsync(report, timeout.Token));
+            using var timeout = cancellation.WithTimeout(CallTimeout);
+            Take((await _registry.SendAsync(AgentsApi.ReportHealth.For(_nodeId), report, timeout.Token)).Answer);
             _reportedRevision = revision;
             if (full)
                 _fullReportAt = _time.GetTimestamp();
@@ -242,8 +241,7 @@ internal sealed partial class HealthAgent : IBackendChecks, IHealthViews, IDispo
     {
         try
         {
-            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            timeout.CancelAfter(PollTimeout);
+            using var timeout = cancellation.WithTimeout(PollTimeout);
             Take(await _registry.WaitForProbeTasksAsync(_nodeId, Volatile.Read(ref _tasks).Version, timeout.Token));
         }
         catch (Exception e) when (e is RegistryException or HttpRequestException or IOException or OperationCanceledException

@@ -31,12 +31,10 @@ internal sealed partial class HealthProber : IDisposable
     private readonly Lock _gate = new();
     private readonly Dictionary<string, HealthTarget> _targets = [];
     private readonly PriorityQueue<(HealthTarget Target, long Round), long> _queue = new();
-    private readonly Signal _wake = new();
+    private readonly LoopThread _thread = new(Name);
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
     private readonly ConcurrentDictionary<string, byte> _changed = new();
-    private Thread? _thread;
-    private volatile bool _stopping;
     private int _running;
 
     // What the schedule's thread sleeps until, by the clock's timestamps.
@@ -58,8 +56,7 @@ internal sealed partial class HealthProber : IDisposable
     public void Start()
     {
         // The inner thread may change namespaces; it never returns to a pool.
-        _thread = Supervisor.Thread(Name, () => NetworkNamespace.RunOnThread(Loop), () => _stopping);
-        _thread.Start();
+        _thread.Start(() => NetworkNamespace.RunOnThread(Run));
     }
 
     /// <summary>The checks from now on. What is known of an endpoint stays known when its check changes, but not its service.</summary>
@@ -83,7 +80,7 @@ internal sealed partial class HealthProber : IDisposable
                     Enqueue(_targets[id] = new HealthTarget(plan), CheckSchedule.First(id, First(plan, spread)));
             }
         }
-        _wake.Set();
+        _thread.Wake();
     }
 
     /// <summary>Whether the process that serves an endpoint of this node is watched.</summary>
@@ -109,7 +106,7 @@ internal sealed partial class HealthProber : IDisposable
             else
                 Enqueue(target, TimeSpan.Zero);
         }
-        _wake.Set();
+        _thread.Wake();
     }
 
     /// <summary>The application's own word.</summary>
@@ -124,7 +121,7 @@ internal sealed partial class HealthProber : IDisposable
             Enqueue(target, TimeSpan.FromMilliseconds(target.Plan.Check.IntervalMs));
         }
         Record(target, new ProbeResult(outcome, note), _time.GetTimestamp(), 0);
-        _wake.Set();
+        _thread.Wake();
         return true;
     }
 
@@ -166,12 +163,7 @@ internal sealed partial class HealthProber : IDisposable
             return _targets.GetValueOrDefault(endpointId) is { } target ? Contract(target) : null;
     }
 
-    public void Dispose()
-    {
-        _stopping = true;
-        _wake.Set();
-        _thread?.Join();
-    }
+    public void Dispose() => _thread.Stop();
 
     private CheckStanding? Contract(HealthTarget target) => target.ToContract(target.Plan.Own && IsWatched(target.Plan.EndpointId));
 
@@ -208,13 +200,13 @@ internal sealed partial class HealthProber : IDisposable
         _queue.Enqueue((target, target.Round), target.DueAt);
         // Most are due long after what the thread waits for anyway.
         if (target.DueAt < _sleepsUntil)
-            _wake.Set();
+            _thread.Wake();
     }
 
-    private void Loop()
+    private void Run()
     {
         var due = new List<HealthTarget>();
-        while (!_stopping)
+        while (!_thread.IsStopping)
         {
             var wait = TakeDue(due);
             if (due.Count > 0)
@@ -224,7 +216,7 @@ internal sealed partial class HealthProber : IDisposable
                 due.Clear();
                 continue;
             }
-            _wake.Wait(wait);
+            _thread.Wait(wait);
         }
     }
 

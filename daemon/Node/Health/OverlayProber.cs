@@ -64,8 +64,7 @@ internal sealed class OverlayProber(string nodeId, Func<Snapshot> current)
     private async Task<bool> FailsAsync(Path path, CancellationToken stop)
     {
         var (source, target) = (path.Source, path.Target);
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        timeout.CancelAfter(Timeout);
+        using var timeout = stop.WithTimeout(Timeout);
         try
         {
             using var socket = Open(path.Network, source.AddressFamily);

@@ -19,9 +19,7 @@ public sealed partial class Heartbeat(
 
     // Each heartbeat repeats all floating VIP reports. Without a pause, a series of changes would send and store them once for each change.
     private static readonly TimeSpan PausePerReport = TimeSpan.FromMilliseconds(0.25);
-    private readonly Signal _wake = new();
-    private Thread? _thread;
-    private volatile bool _stopping;
+    private readonly LoopThread _thread = new(Name, ThreadPriority.Highest);
     private volatile string? _trouble;
     private readonly TaskCompletionSource _firstAnswer = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _acknowledged;
@@ -59,23 +57,17 @@ public sealed partial class Heartbeat(
 
     public void Start()
     {
-        _thread = Supervisor.Thread(Name, Loop, () => _stopping, ThreadPriority.Highest);
-        _thread.Start();
+        _thread.Start(Run);
     }
 
     /// <summary>Beats now: something worth telling has happened.</summary>
-    public void Wake() => _wake.Set();
+    public void Wake() => _thread.Wake();
 
-    public void Dispose()
-    {
-        _stopping = true;
-        _wake.Set();
-        _thread?.Join();
-    }
+    public void Dispose() => _thread.Stop();
 
-    private void Loop()
+    private void Run()
     {
-        while (!_stopping)
+        while (!_thread.IsStopping)
         {
             // The next beat is due all the same: managers take a node that is silent for dead.
             Supervisor.Guard(Name, "", Beat);
@@ -83,7 +75,7 @@ public sealed partial class Heartbeat(
             var pause = PausePerReport * _reports < interval ? PausePerReport * _reports : interval;
             if (pause.TotalMilliseconds >= 1)
                 Thread.Sleep(pause);
-            var early = _wake.Wait(interval - pause);
+            var early = _thread.Wait(interval - pause);
             LatenessMs = early ? 0 : Math.Max(0, (Stopwatch.GetElapsedTime(before) - interval).TotalMilliseconds);
             if (!early)
                 DaemonInstruments.HeartbeatLateness.Record(LatenessMs / 1000);

@@ -79,12 +79,12 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, RemovedP
     public async Task<AssertResponse> AssertAsync(Snapshot known, Snapshot next, CancellationToken cancellation)
     {
         var parts = Report(nodeId, known, next, File.Exists);
-        var answer = await client.AssertAsync(nodeId, parts[0] with { RemovedPeers = removedPeers.BackIn(known, next) }, cancellation);
+        var answer = (await client.SendAsync(AgentsApi.Assert.For(nodeId), parts[0] with { RemovedPeers = removedPeers.BackIn(known, next) }, cancellation)).Answer;
         if (answer.LostInRollback && known.Nodes.GetValueOrDefault(nodeId)?.Role == NodeRole.Manager)
             new LostCopy(events.StateDirectory).Remember(known.Position);
         foreach (var part in parts.Skip(1))
         {
-            var more = await client.AssertAsync(nodeId, part, cancellation);
+            var more = (await client.SendAsync(AgentsApi.Assert.For(nodeId), part, cancellation)).Answer;
             answer = answer with
             {
                 Revision = more.Revision,

@@ -55,19 +55,10 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
         CancellationToken cancellation) =>
             SendAsync(EndpointsApi.Update.For(id), request, cancellation);
 
-    /// <summary>Stores an endpoint that this node created from its reserve.</summary>
-    /// <inheritdoc cref="CreateEndpointAsync"/>
-    public Task<(Endpoint Endpoint, long Revision)> CommitEndpointAsync(Endpoint endpoint, CancellationToken cancellation) =>
-        SendAsync(AgentsApi.CommitEndpoint.For(endpoint.NodeId), endpoint, cancellation);
-
     /// <returns>A revision that has the change.</returns>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<long> ChangeRegistrationsAsync(string nodeId, RegistrationChanges changes, CancellationToken cancellation) =>
         (await SendAsync(AgentsApi.ChangeRegistrations.For(nodeId), changes, cancellation)).Item2;
-
-    /// <inheritdoc cref="CreateEndpointAsync"/>
-    public async Task<long> ChangeReserveAsync(string nodeId, ReserveRequest request, CancellationToken cancellation) =>
-        (await SendAsync(AgentsApi.ChangeReserve.For(nodeId), request, cancellation)).Item2;
 
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public Task<(Service Service, long Revision)> CreateServiceAsync(ServiceCreateRequest request, CancellationToken cancellation) =>
@@ -91,11 +82,6 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public Task<long> DeleteEndpointAsync(string id, CancellationToken cancellation) =>
         DeleteAsync(EndpointsApi.Remove.For(id), cancellation);
-
-    /// <summary>Waits a few seconds at most until the other nodes with containers on a network have applied a revision.</summary>
-    /// <inheritdoc cref="CreateEndpointAsync"/>
-    public Task<PropagationReport> WaitForPropagationAsync(string networkId, long revision, CancellationToken cancellation) =>
-        GetAsync(NetworksApi.Propagation.For(networkId).With(("revision", Names.Text(revision))), cancellation);
 
     /// <summary>Also asks for the node's session, where there is one to ask for.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
@@ -121,8 +107,7 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
     {
         if (_heartbeats is not { } channel || channel.Manager != selector.Order().FirstOrDefault())
             return null;
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(StreamedHeartbeatTimeout);
+        using var timeout = cancellation.WithTimeout(StreamedHeartbeatTimeout);
         try
         {
             var answer = await channel.SendAsync(request, timeout.Token);
@@ -137,11 +122,6 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
         }
     }
 
-    /// <returns>What managers ask of this node at present.</returns>
-    /// <inheritdoc cref="CreateEndpointAsync"/>
-    public async Task<ProbeTasks> ReportHealthAsync(HealthReport report, CancellationToken cancellation) =>
-        (await SendAsync(AgentsApi.ReportHealth.For(report.NodeId), report, cancellation)).Item1;
-
     /// <summary>Waits, for as long as a manager cares to, until it asks something else than in <paramref name="after"/>.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<ProbeTasks> WaitForProbeTasksAsync(string nodeId, long after, CancellationToken cancellation)
@@ -149,11 +129,6 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
         await AdmitAsync(cancellation);
         return await GetAsync(AgentsApi.ProbeTasks.For(nodeId).With(("after", Names.Text(after))), cancellation);
     }
-
-    /// <summary>Says what this node has, after the registry has been replaced.</summary>
-    /// <inheritdoc cref="CreateEndpointAsync"/>
-    public async Task<AssertResponse> AssertAsync(string nodeId, AssertRequest request, CancellationToken cancellation) =>
-        (await SendAsync(AgentsApi.Assert.For(nodeId), request, cancellation)).Item1;
 
     /// <summary>A certificate of this node's present role.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
@@ -170,18 +145,6 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
             await AdmitAsync(cancellation);
         return (await SendUnaskedAsync(ManagersApi.JoinStore, request, cancellation, StoreJoinTimeout)).Item1;
     }
-
-    /// <summary>Reads with quorum.</summary>
-    /// <inheritdoc cref="CreateEndpointAsync"/>
-    public Task<VipLeaseReading> ReadLeaseAsync(string set, CancellationToken cancellation) =>
-        GetAsync(VipsApi.ReadLease.For(set), cancellation);
-
-    /// <inheritdoc cref="CreateEndpointAsync"/>
-    public async Task<VipLeaseCommitted> CommitLeaseAsync(string set, VipLeaseCommit commit, CancellationToken cancellation) =>
-        (await SendAsync(VipsApi.CommitLease.For(set), commit, cancellation)).Item1;
-
-    /// <inheritdoc cref="CreateEndpointAsync"/>
-    public Task PlaceBidAsync(string set, VipBid bid, CancellationToken cancellation) => SendAsync(VipsApi.Bid.For(set), bid, cancellation);
 
     /// <summary>Leases and bids of a node's sets; ends when the manager closes it.</summary>
     /// <param name="after">The newest revision already seen; null: none.</param>
@@ -301,8 +264,7 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
 
     private async Task<bool> IsFitAsync(Uri manager, CancellationToken cancellation)
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(HeartbeatTimeout);
+        using var timeout = cancellation.WithTimeout(HeartbeatTimeout);
         try
         {
             using var response = await http.GetAsync(new Uri(manager, NodesApi.Show.For(NodeId).Target), timeout.Token);
@@ -348,10 +310,13 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
         return RevisionOf(response);
     }
 
-    private async Task<TAnswer> GetAsync<TAnswer>(ApiOperation<NoBody, TAnswer> operation, CancellationToken cancellation) =>
+    /// <inheritdoc cref="CreateEndpointAsync"/>
+    public async Task<TAnswer> GetAsync<TAnswer>(ApiOperation<NoBody, TAnswer> operation, CancellationToken cancellation) =>
         (await SendUnaskedAsync(operation, null, cancellation)).Item1;
 
-    private async Task<(TAnswer, long)> SendAsync<TBody, TAnswer>(ApiOperation<TBody, TAnswer> operation, TBody body,
+    /// <summary>Sends a change in this node's name, once its session is confirmed.</summary>
+    /// <inheritdoc cref="CreateEndpointAsync"/>
+    public async Task<(TAnswer Answer, long Revision)> SendAsync<TBody, TAnswer>(ApiOperation<TBody, TAnswer> operation, TBody body,
         CancellationToken cancellation)
     {
         await AdmitAsync(cancellation);
@@ -410,8 +375,7 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
             if (Traces.Current?.Id is { } trace)
                 request.Headers.TryAddWithoutValidation("traceparent", trace);
             request.Version = HttpVersion.Version11;
-            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            timeout.CancelAfter(attempt ?? AttemptTimeout);
+            using var timeout = cancellation.WithTimeout(attempt ?? AttemptTimeout);
             try
             {
                 var response = await http.SendAsync(request, completion, timeout.Token);
@@ -481,16 +445,7 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
     {
         if (IsGranted(response))
             return;
-        var text = await response.Content.ReadAsStringAsync(cancellation);
-        ErrorBody? error = null;
-        try
-        {
-            error = JsonSerializer.Deserialize(text, OverlayNetJson.Default.ErrorBody);
-        }
-        catch (JsonException)
-        {
-            // Not ours (a proxy's page): said below with its status.
-        }
+        var error = await ErrorBody.ReadAsync(response, cancellation);
         throw new RegistryException((int)response.StatusCode, error ?? new ErrorBody
         {
             Code = "unexpected-answer",

@@ -188,8 +188,7 @@ public sealed partial class SnapshotFollower(
 
     private async Task FollowOnceAsync(CancellationToken cancellation)
     {
-        using var watchdog = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        watchdog.CancelAfter(Silence);
+        using var watchdog = cancellation.WithTimeout(Silence);
         var current = Current;
         Snapshot? incomplete = null;
         await foreach (var message in client.WatchAsync(Synced && !_wantsWhole ? current.Revision : -1, current.Incarnation,

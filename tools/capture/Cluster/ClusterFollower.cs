@@ -32,8 +32,7 @@ internal sealed class ClusterFollower(ApiClient api)
     {
         for (var isReachable = true; !cancellation.IsCancellationRequested;)
         {
-            using var watchdog = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            watchdog.CancelAfter(MaxSilence);
+            using var watchdog = cancellation.WithTimeout(MaxSilence);
             try
             {
                 await foreach (var message in MessagesAsync(watchdog.Token))

@@ -29,19 +29,9 @@ internal static class Compression
     }
 
     /// <summary>A stream with the octets in front that were already taken from it; a pipe cannot be wound back.</summary>
-    private sealed class Rejoined(byte[] start, Stream rest) : Stream
+    private sealed class Rejoined(byte[] start, Stream rest) : SequentialStream
     {
         private int _at;
-
-        public override bool CanRead => true;
-
-        public override bool CanSeek => false;
-
-        public override bool CanWrite => false;
-
-        public override long Length => throw new NotSupportedException();
-
-        public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
 
         public override int Read(Span<byte> buffer)
         {
@@ -54,14 +44,6 @@ internal static class Compression
         }
 
         public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
-
-        public override void Flush() => throw new NotSupportedException();
-
-        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-        public override void SetLength(long value) => throw new NotSupportedException();
-
-        public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
         protected override void Dispose(bool disposing)
         {

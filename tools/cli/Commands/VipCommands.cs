@@ -109,8 +109,7 @@ internal static class VipCommands
             var body =
                 await api.SendAsync(VipsApi.Move.For(parsed.GetValue(reference)!), new VipMoveRequest { Node = target.Id }, cancellation);
             var vip = ApiClient.Parse(body, OverlayNetJson.Default.FloatingVip);
-            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            timeout.CancelAfter(MoveTimeout);
+            using var timeout = cancellation.WithTimeout(MoveTimeout);
             while (true)
             {
                 var holder = (await api.CallAsync(VipsApi.Holders, cancellation)).FirstOrDefault(

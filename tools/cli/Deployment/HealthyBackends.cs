@@ -30,8 +30,7 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
     public async Task<List<BackendReport>> WaitAsync(int count, TimeSpan timeout, TextWriter warnings, CancellationToken cancellation)
     {
         var started = TimeProvider.System.GetTimestamp();
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(timeout + MinRequestTime);
+        using var limit = cancellation.WithTimeout(timeout + MinRequestTime);
         var failure = Unknown("the daemon did not answer");
         do
         {

@@ -144,8 +144,7 @@ internal sealed class ApiClient : IDisposable
             request.Headers.ExpectContinue = body.Length > LargeBodyBytes;
         }
         HttpResponseMessage response;
-        using var limited = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limited.CancelAfter(_timeout);
+        using var limited = cancellation.WithTimeout(_timeout);
         try
         {
             response = await _http.SendAsync(request, completion, limited.Token);
@@ -196,21 +195,13 @@ internal sealed class ApiClient : IDisposable
     {
         var status = (int)response.StatusCode;
         var code = status is >= 400 and < 500 ? ExitCodes.BadInput : ExitCodes.Failed;
-        var body = await response.Content.ReadAsByteArrayAsync(cancellation);
-        try
-        {
-            if (JsonSerializer.Deserialize(body, OverlayNetJson.Default.ErrorBody) is { } error)
-                return new CommandFailure(code, error.Message, error.Remedy)
-                {
-                    Code = error.Code,
-                    IsUnknownRoute = error.Code == ErrorCodes.UnknownRoute,
-                    IsUnavailable = response.StatusCode == HttpStatusCode.ServiceUnavailable,
-                };
-        }
-        catch (JsonException)
-        {
-            // Not ours: said below with its status.
-        }
+        if (await ErrorBody.ReadAsync(response, cancellation) is { } error)
+            return new CommandFailure(code, error.Message, error.Remedy)
+            {
+                Code = error.Code,
+                IsUnknownRoute = error.Code == ErrorCodes.UnknownRoute,
+                IsUnavailable = response.StatusCode == HttpStatusCode.ServiceUnavailable,
+            };
         return new CommandFailure(code, $"the daemon returned HTTP {status} {response.ReasonPhrase}",
             "use the same version of overlaynet and overlaynetd")
         {

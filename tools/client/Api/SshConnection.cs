@@ -6,7 +6,7 @@ using OverlayNet.Tools.Output;
 namespace OverlayNet.Tools.Api;
 
 /// <summary>A connection to a node's daemon: the standard streams of <c>ssh NODE overlaynet dial-stdio</c>.</summary>
-internal sealed class SshConnection : Stream
+internal sealed class SshConnection : SequentialStream
 {
     private const int NotFound = 127;
     private static readonly TimeSpan ErrorTimeout = TimeSpan.FromSeconds(2);
@@ -20,19 +20,7 @@ internal sealed class SshConnection : Stream
 
     private SshConnection(Process ssh) => (_ssh, _fromNode, _toNode) = (ssh, ssh.StandardOutput.BaseStream, ssh.StandardInput.BaseStream);
 
-    public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
     public override bool CanWrite => true;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     /// <exception cref="CommandFailure">ssh or the command on the node failed.</exception>
     /// <exception cref="DaemonUnreachable">The node's daemon is not running.</exception>
@@ -69,10 +57,6 @@ internal sealed class SshConnection : Stream
         _toNode.WriteAsync(buffer, cancellationToken);
 
     public override void Flush() => _toNode.Flush();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

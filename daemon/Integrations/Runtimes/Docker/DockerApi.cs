@@ -191,8 +191,7 @@ internal sealed class DockerApi : IDisposable
     private async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, HttpCompletionOption completion,
         CancellationToken cancellation)
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(Timeout);
+        using var timeout = cancellation.WithTimeout(Timeout);
         HttpResponseMessage response;
         try
         {

@@ -35,8 +35,7 @@ internal sealed class NetworkUsers(
 
     private async Task<string?> InUseOnAsync(Node node, Network network, CancellationToken cancellation)
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(Timeout);
+        using var timeout = cancellation.WithTimeout(Timeout);
         try
         {
             var containers = await (node.Id == agent.Cluster.NodeId

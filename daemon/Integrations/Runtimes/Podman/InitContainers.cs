@@ -23,8 +23,7 @@ internal sealed partial class InitContainers(DockerApi api)
             _isInit.Clear();
         if (!members.TrueForAll(member => _isInit.ContainsKey(member.Id)))
         {
-            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            timeout.CancelAfter(Timeout);
+            using var timeout = cancellation.WithTimeout(Timeout);
             try
             {
                 var manifest = await api.PodManifestAsync(pod, timeout.Token);

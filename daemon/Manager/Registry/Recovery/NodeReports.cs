@@ -82,18 +82,12 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
     }
 
     /// <summary>Lists a conflict in <c>status</c>, <c>doctor</c> and the event log.</summary>
-    public async Task NoteAsync(string nodeId, RestoreConflict conflict, CancellationToken cancel)
-    {
-        var written = await core.WriteAsync(draft => Note(draft, nodeId, conflict), cancel);
-        core.Record("registry", "conflict", conflict.Object, "restore", written.Revision, conflict.Message);
-    }
-
-    /// <summary>The same, unless a restore has followed the rollback: the conflict is then about what that discarded on purpose.</summary>
-    public async Task NoteAfterRollbackAsync(string nodeId, RestoreConflict conflict, CancellationToken cancel)
+    /// <param name="onlyAfterRollback">Not if a restore has followed the rollback, and so discarded the change on purpose.</param>
+    public async Task NoteAsync(string nodeId, RestoreConflict conflict, CancellationToken cancel, bool onlyAfterRollback = false)
     {
         var written = await core.WriteAsync(
-            draft => draft.State.Key(Keys.RolledBack).Mod == 0 ? null : Note(draft, nodeId, conflict), cancel);
-        if (written.Value is not null)
+            draft => onlyAfterRollback && draft.State.Key(Keys.RolledBack).Mod == 0 ? null : Note(draft, nodeId, conflict), cancel);
+        if (!onlyAfterRollback || written.Value is not null)
             core.Record("registry", "conflict", conflict.Object, "restore", written.Revision, conflict.Message);
     }
 

@@ -13,6 +13,9 @@ public interface IRegistryStore : IAsyncDisposable
     /// <summary>How many keys a transaction may guard, and how many it may change.</summary>
     int MaxKeys => int.MaxValue;
 
+    /// <summary>Cancelled when another store takes the place of this one.</summary>
+    CancellationToken Replaced => CancellationToken.None;
+
     /// <summary>Keys that begin with <paramref name="prefix"/>, in order, at one revision.</summary>
     /// <param name="after">Only keys after this one (the last of the page before); null: from the beginning.</param>
     /// <param name="limit">At most so many; 0: all.</param>
@@ -48,7 +51,7 @@ public interface IRegistryStore : IAsyncDisposable
     /// <returns>Null: embedded, where memory that follows the store has everything when a commit is acknowledged.</returns>
     ValueTask<long?> ConfirmAsync(CancellationToken cancel = default);
 
-    /// <summary>Since the store last had its majority for certain; <see cref="TimeSpan.MaxValue"/>: never yet.</summary>
+    /// <summary>Time since quorum was last confirmed; <see cref="TimeSpan.MaxValue"/>: never yet.</summary>
     TimeSpan SinceConfirmed { get; }
 
     ValueTask<StoreHealth> HealthAsync(CancellationToken cancel = default);

@@ -51,8 +51,7 @@ public sealed class RegistryCore
     /// <param name="plan">Runs under the lock, possibly several times; fills the draft or throws a refusal.</param>
     internal async Task<Written<T>> WriteAsync<T>(Func<Draft, T> plan, CancellationToken cancel)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(WriteTimeout);
+        using var limit = cancel.WithTimeout(WriteTimeout);
         try
         {
             var recall = new AddressRecall(this);

@@ -124,8 +124,7 @@ internal sealed partial class RegistryReplica
     {
         if (IsStale)
             return false;
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(StaleAfter);
+        using var limit = cancel.WithTimeout(StaleAfter);
         try
         {
             while (true)
@@ -172,7 +171,7 @@ internal sealed partial class RegistryReplica
     /// <param name="stale">Take what a store without its majority still has.</param>
     private async Task<long> ReadStoreAsync(bool stale, CancellationToken cancel)
     {
-        var replaced = (Store as StoreSwitch)?.Replaced ?? CancellationToken.None;
+        var replaced = Store.Replaced;
         var identity = Store.Identity;
         var all = await Store.RangeAsync("", stale: stale, cancel: cancel);
         // Where nothing has ever been written there is nothing to wait for; and who followed the registry before this one needs the whole.
@@ -209,8 +208,7 @@ internal sealed partial class RegistryReplica
         Timelines timelines, long since, long revision, CancellationToken cancel)
     {
         var (messages, bytes) = (new List<WatchMessage>(), 0L);
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(RecentTimeout);
+        using var limit = cancel.WithTimeout(RecentTimeout);
         try
         {
             await foreach (var batch in Store.WatchAsync("", since + 1, limit.Token))
@@ -302,7 +300,7 @@ internal sealed partial class RegistryReplica
         return next;
     }
 
-    /// <param name="loadedFrom">The <see cref="StoreSwitch.Replaced"/> of a store that has just been read.</param>
+    /// <param name="loadedFrom">The <see cref="IRegistryStore.Replaced"/> of a store that has just been read.</param>
     private void Publish(bool tellWatchers = true, CancellationToken? loadedFrom = null)
     {
         Volatile.Write(ref _current, State.Snapshot);

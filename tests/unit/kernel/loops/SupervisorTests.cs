@@ -119,9 +119,9 @@ public sealed class SupervisorTests : IDisposable
     [Fact]
     public void A_signal_that_came_before_the_wait_is_not_lost_and_counts_once()
     {
-        var signal = new Signal();
-        signal.Set();
-        signal.Set();
+        var signal = new LoopThread("never started");
+        signal.Wake();
+        signal.Wake();
 
         Assert.True(signal.Wait(Timeout.InfiniteTimeSpan));
         Assert.False(signal.Wait(TimeSpan.Zero));

@@ -388,7 +388,7 @@ public sealed class ReassertionTests : IAsyncLifetime
     {
         await RestoreAsync();
 
-        await _restored.Reports.NoteAfterRollbackAsync(RegistryFixture.Node(1).Id, RestoreConflicts.Of("n1", "lost", "none"), default);
+        await _restored.Reports.NoteAsync(RegistryFixture.Node(1).Id, RestoreConflicts.Of("n1", "lost", "none"), default, onlyAfterRollback: true);
 
         Assert.Empty(Conflicts);
     }

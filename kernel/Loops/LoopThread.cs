@@ -1,16 +1,30 @@
 namespace OverlayNet.Kernel.Loops;
 
 /// <summary>
-/// Wakes a thread that waits for work; several calls before it looks are one. It holds nothing of the system and needs no disposal, so it
-/// may be set at any time, also by those that end after the thread that it woke.
+/// For a loop that cannot be a <see cref="Loop"/>, because it blocks in the kernel, enters namespaces or must not wait for the thread pool.
 /// </summary>
-public sealed class Signal
+public sealed class LoopThread(string name, ThreadPriority priority = ThreadPriority.Normal)
 {
     private readonly object _gate = new();
     private bool _set;
+    private Thread? _thread;
+    private volatile bool _stopping;
 
-    /// <summary>Safe from any thread.</summary>
-    public void Set()
+    public bool IsStopping => _stopping;
+
+    /// <param name="body">Runs until <see cref="IsStopping"/>, under the <see cref="Supervisor"/>.</param>
+    public void Start(Action body) => (_thread = Supervisor.Thread(name, body, () => _stopping, priority)).Start();
+
+    /// <returns>False: the body still runs after the timeout.</returns>
+    public bool Stop(TimeSpan? timeout = null)
+    {
+        _stopping = true;
+        Wake();
+        return _thread?.Join(timeout ?? Timeout.InfiniteTimeSpan) ?? true;
+    }
+
+    /// <summary>Ends the current or the next wait. Safe from any thread, also before the start and after the stop.</summary>
+    public void Wake()
     {
         lock (_gate)
         {
@@ -19,7 +33,7 @@ public sealed class Signal
         }
     }
 
-    /// <summary>Waits until it is set, and takes that back; for one thread.</summary>
+    /// <summary>For the body: waits for a wake-up.</summary>
     /// <param name="timeout">At least 0, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
     /// <returns>False: the time is over.</returns>
     public bool Wait(TimeSpan timeout)
