@@ -175,7 +175,7 @@ internal static class NetlinkBenchmark
             throw new InvalidOperationException($"the kernel refused: {refused}");
     }
 
-    private static void Check(ApplyReport report)
+    private static void Check(OverlayReport report)
     {
         if (report.Errors.Count > 0)
             throw new InvalidOperationException(report.Errors[0].ToString());

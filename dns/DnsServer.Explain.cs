@@ -236,7 +236,7 @@ public sealed partial class DnsServer
         if (answer is null)
             return (Rcode.NoError, sections);
         var reader = new MessageReader(answer);
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         reader.TryReadQuestion(name, out _, out _, out _);
         for (var section = 0; section < 3; section++)
         {

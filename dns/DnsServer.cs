@@ -40,10 +40,10 @@ public sealed partial class DnsServer : IDisposable
     private readonly PendingClients _pending = new();
     private readonly NslookupQueries? _nslookups;
     private readonly Dictionary<string, Listener> _listeners = [];
-    private readonly Dictionary<string, NetworkView> _views = [];
+    private readonly Dictionary<string, NetworkNames> _views = [];
     private readonly Dictionary<string, Scope> _scopes = [];
     private ILookup<string, DnsSource> _sources = Array.Empty<DnsSource>().ToLookup(s => s.NetworkId);
-    private NetworkView _nodes;
+    private NetworkNames _nodes;
     private ZoneInfo _zone;
     private DnsConfig _config = new();
     private DateTimeOffset? _appliedAt;
@@ -288,7 +288,7 @@ public sealed partial class DnsServer : IDisposable
     private static ZoneInfo MakeZone(DnsConfig config) =>
         new(config.ClusterDomain, config.DataCenter, (uint)Math.Clamp(config.NegativeTtl.TotalSeconds, 0, 5));
 
-    private NetworkView MakeView(string id, string name, DnsConfig config, bool reverse, string? alias = null) =>
+    private NetworkNames MakeView(string id, string name, DnsConfig config, bool reverse, string? alias = null) =>
         new(id, name, _zone.Suffix, (uint)Math.Max(0, config.Ttl.TotalSeconds), reverse, alias);
 
     /// <summary>True when a network came, went or changed otherwise than in its names.</summary>
@@ -328,7 +328,7 @@ public sealed partial class DnsServer : IDisposable
     }
 
     /// <summary>Every name, with the root octet, by which a network's clients get the answer of one of its entries.</summary>
-    private IEnumerable<byte[]> AskedForms(NetworkView view, byte[] name) =>
+    private IEnumerable<byte[]> AskedForms(NetworkNames view, byte[] name) =>
         from labels in view.Labels
             .SelectMany(label => ((byte[][])[[0], _zone.Suffix, _zone.Domain])
                 .Select(domain => (byte[])[.. name, .. label, .. domain[..^1]]))
@@ -425,7 +425,7 @@ public sealed partial class DnsServer : IDisposable
         var key = isNode + "\n" + string.Join('\n', networkIds);
         if (_scopes.TryGetValue(key, out var known))
             return known;
-        var views = new List<NetworkView>(networkIds.Count + 1);
+        var views = new List<NetworkNames>(networkIds.Count + 1);
         foreach (var id in networkIds)
         {
             if (_views.TryGetValue(id, out var view))

@@ -6,20 +6,20 @@ namespace OverlayNet.Dns;
 /// <summary>What the host's resolv.conf says at this moment. A file that cannot be read counts as empty.</summary>
 public static class HostDns
 {
-    /// <inheritdoc cref="ResolvConf.MaxServers"/>
-    public const int MaxServers = ResolvConf.MaxServers;
+    /// <inheritdoc cref="ResolvConfReader.MaxServers"/>
+    public const int MaxServers = ResolvConfReader.MaxServers;
 
     /// <summary>Its name servers, and those behind a local stub resolver.</summary>
     public static IEnumerable<IPAddress> NameServers(string path)
     {
-        var resolvers = ResolvConf.Read(path, [], ResolvConf.ReadFile);
+        var resolvers = ResolvConfReader.Read(path, [], ResolvConfReader.ReadFile);
         return resolvers.Servers.Concat(resolvers.Substitutes).Select(server => server.Address);
     }
 
     public static HostSearch Search(string path)
     {
-        var text = ResolvConf.ReadFile(path) ?? "";
-        return new HostSearch(ResolvConf.SearchDomains(text, System.Net.Dns.GetHostName()), ResolvConf.Ndots(text));
+        var text = ResolvConfReader.ReadFile(path) ?? "";
+        return new HostSearch(ResolvConfReader.SearchDomains(text, System.Net.Dns.GetHostName()), ResolvConfReader.Ndots(text));
     }
 }
 

@@ -227,7 +227,7 @@ internal sealed class EndpointReconciler(Reconciliation report, OverlayConfig co
 
     private bool RepairInside(LocalEndpoint endpoint, NetworkNamespace container, NetlinkSocket inside, RouteLinks insideLinks, Link peer)
     {
-        var addresses = new AddressTable();
+        var addresses = new LinkAddresses();
         var families = Families(endpoint);
         if (endpoint.Address6 is not null)
         {

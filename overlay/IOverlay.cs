@@ -8,7 +8,7 @@ public interface IOverlay
     /// <summary>Repairs every difference between the configuration and the kernel.</summary>
     /// <returns>What was different, what could not be repaired, and how each endpoint fares.</returns>
     /// <exception cref="KernelException">The host's own namespace cannot be read; nothing else ends the pass.</exception>
-    ApplyReport Apply(OverlayConfig config);
+    OverlayReport Apply(OverlayConfig config);
 
     /// <summary>
     /// Makes the kernel reflect <paramref name="after"/> where it differs from <paramref name="before"/>, the configuration that was
@@ -16,9 +16,9 @@ public interface IOverlay
     /// without reading them back. What somebody else changed is repaired within <paramref name="compare"/> only.
     /// </summary>
     /// <inheritdoc cref="Apply"/>
-    ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null);
+    OverlayReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null);
 
     /// <summary>Names every difference and changes nothing. Below something that is missing, nothing further can be compared.</summary>
     /// <inheritdoc cref="Apply"/>
-    ApplyReport Plan(OverlayConfig config);
+    OverlayReport Plan(OverlayConfig config);
 }

@@ -213,7 +213,7 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
 
     private void EnsureAddresses(NetlinkSocket socket, Link bridge, Link? nodeLink, Link? ingress, Transit? transit)
     {
-        var addresses = new AddressTable();
+        var addresses = new LinkAddresses();
         var routes = new List<Route>();
         foreach (var (subnet, gateway, own) in new[] { (network.Subnet4, network.Gateway4, network.Node?.Address4),
             (network.Subnet6, network.Gateway6, network.Node?.Address6) })

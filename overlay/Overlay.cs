@@ -40,10 +40,10 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     private bool _hasApplied;
 
     /// <inheritdoc/>
-    public ApplyReport Apply(OverlayConfig config) => Run(config, dryRun: false);
+    public OverlayReport Apply(OverlayConfig config) => Run(config, dryRun: false);
 
     /// <inheritdoc/>
-    public ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null) =>
+    public OverlayReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null) =>
         NetworkNamespace.RunOnThread(() =>
             before with { Networks = after.Networks, Tunnel = after.Tunnel, Cluster = after.Cluster, TunnelOnly = after.TunnelOnly }
                 == after
@@ -51,7 +51,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
             : Pass(after, dryRun: false));
 
     /// <inheritdoc/>
-    public ApplyReport Plan(OverlayConfig config)
+    public OverlayReport Plan(OverlayConfig config)
     {
         // By an instance of its own: doctor asks while an application may be using the namespaces that this one holds.
         using var observer = new Overlay(hostPath, time, sysctls);
@@ -60,7 +60,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
 
     /// <summary>Deletes firewall rules that a saved ruleset has brought back, on a host that is not a member of a cluster.</summary>
     /// <exception cref="KernelException">The host's rules cannot be read.</exception>
-    public ApplyReport RemoveStaleRules()
+    public OverlayReport RemoveStaleRules()
     {
         var report = new Reconciliation(dryRun: false);
         using var host = OpenHost();
@@ -79,9 +79,9 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         _closer.Dispose();
     }
 
-    private ApplyReport Run(OverlayConfig config, bool dryRun) => NetworkNamespace.RunOnThread(() => Pass(config, dryRun));
+    private OverlayReport Run(OverlayConfig config, bool dryRun) => NetworkNamespace.RunOnThread(() => Pass(config, dryRun));
 
-    private ApplyReport Pass(OverlayConfig config, bool dryRun)
+    private OverlayReport Pass(OverlayConfig config, bool dryRun)
     {
         var report = new Reconciliation(dryRun);
         using var host = OpenHost();
@@ -125,7 +125,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     private LingeringSocket NftOf(OverlayNetwork network) =>
         _nftSockets.GetValueOrDefault(network.Netns) ?? (_nftSockets[network.Netns] = new LingeringSocket(_closer));
 
-    private ApplyReport Change(OverlayConfig before, OverlayConfig after, OverlayScope compare)
+    private OverlayReport Change(OverlayConfig before, OverlayConfig after, OverlayScope compare)
     {
         var report = new Reconciliation(dryRun: false);
         using var host = OpenHost();

@@ -13,12 +13,12 @@ internal static class PeerFirewall
     /// <summary>In the tunnel's namespace. WireGuard has checked the source addresses.</summary>
     /// <returns>False when the filter is needed and not there.</returns>
     internal static bool Tunnel(Reconciliation report, TunnelConfig tunnel, NetworkNamespace netns) =>
-        Apply(report, TunnelReconciler.Scope, netns, tunnel.Strangers.Count == 0 ? null : new OwnedTable(Table)
+        Apply(report, TunnelReconciler.Scope, netns, tunnel.ForeignClusters.Count == 0 ? null : new OwnedTable(Table)
             .With(NfChain.Base("input", "filter", NfHook.Input, NfPriority.Filter, NfVerdictCode.Drop),
             [
                 Rule("this cluster", e => e.From(tunnel.Prefix).Accept()),
                 Rule("WireGuard takes IPv4 only from this cluster", e => e.Family(ipv6: false).Accept()),
-                .. tunnel.Strangers.Select(other => Rule($"{other.Prefix} to port {other.Port}",
+                .. tunnel.ForeignClusters.Select(other => Rule($"{other.Prefix} to port {other.Port}",
                     e => e.From(other.Prefix).UdpPort(other.Port).Accept())),
                 Rule("probes", e => e.MatchL4Protocol(Icmp6).Accept()),
             ])

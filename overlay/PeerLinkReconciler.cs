@@ -52,7 +52,7 @@ internal sealed class PeerLinkReconciler(Reconciliation report, OverlayNetwork n
         report.Send(network.Name, socket, [.. LinkDifference.Requests(link, new LinkChange { Up = true, Mac = wanted.Mac, Mtu = mtu })]);
         foreach (var (name, value) in netns.Run(() => NamespaceSysctls.Different(NamespaceSysctls.AddressedLink(link.Name))))
             report.Repair(network.Name, $"set {name} = {value}", () => netns.SetSysctl(name, value));
-        var (addresses, routes) = (new AddressTable(), new List<Route>());
+        var (addresses, routes) = (new LinkAddresses(), new List<Route>());
         foreach (var own in wanted.Addresses)
         {
             var theirs = wanted.Theirs.First(range => range.BaseAddress.AddressFamily == own.AddressFamily);

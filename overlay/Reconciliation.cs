@@ -20,7 +20,7 @@ internal sealed class Reconciliation(bool dryRun)
     /// <summary>Differences and errors so far.</summary>
     internal int Count => _changes.Count + _errors.Count;
 
-    internal ApplyReport Report => new() { Changes = _changes, Errors = _errors, Endpoints = _endpoints };
+    internal OverlayReport Report => new() { Changes = _changes, Errors = _errors, Endpoints = _endpoints };
 
     /// <summary>Repairs one difference.</summary>
     /// <returns>False when it was refused, or in a plan.</returns>

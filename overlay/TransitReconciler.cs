@@ -170,7 +170,7 @@ internal sealed class TransitReconciler(Reconciliation report, OverlayConfig con
             pairs.Add(TransitAddresses.Pair4(place));
         if (CarriesIPv6)
             pairs.Add(TransitAddresses.Pair6(place));
-        var wanted = new AddressTable();
+        var wanted = new LinkAddresses();
         // The IPv4 address keeps the place also where only IPv6 is used.
         wanted.Want(outside.Index, TransitAddresses.Pair4(place).Outside, 31);
         foreach (var pair in pairs.Where(pair => pair.Outside.AddressFamily == AddressFamily.InterNetworkV6))

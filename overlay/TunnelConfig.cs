@@ -21,7 +21,7 @@ public sealed record TunnelConfig
     public required IPNetwork Prefix { get; init; }
 
     /// <summary>Other clusters' addresses, each with the only UDP port that it may send to.</summary>
-    public IReadOnlyList<(IPNetwork Prefix, int Port)> Strangers { get; init; } = [];
+    public IReadOnlyList<(IPNetwork Prefix, int Port)> ForeignClusters { get; init; } = [];
 
     /// <summary>The node is a gateway between this cluster and others.</summary>
     public bool Forwards { get; init; }

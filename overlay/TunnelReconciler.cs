@@ -36,7 +36,7 @@ internal sealed class TunnelReconciler(Reconciliation report, OverlayConfig conf
             && !(link.Kind == kind && _tunnel.Devices.Any(device => device.Name == link.Name))))
             report.Repair(Scope, $"delete {link.Kind} {link.Name}", () => links.Delete(link.Index));
         // The filter is there before the first stranger is a peer, and until the last one is none.
-        if (_tunnel.Strangers.Count > 0 && !PeerFirewall.Tunnel(report, _tunnel, netns))
+        if (_tunnel.ForeignClusters.Count > 0 && !PeerFirewall.Tunnel(report, _tunnel, netns))
             return true;
         foreach (var (name, value) in netns.Run(() => NamespaceSysctls.Different(
             [
@@ -45,7 +45,7 @@ internal sealed class TunnelReconciler(Reconciliation report, OverlayConfig conf
                 ("net/ipv4/conf/all/rp_filter", "2"), ("net/ipv4/ip_forward", "0"),
             ])))
             report.Repair(Scope, $"set {name} = {value}", () => netns.SetSysctl(name, value));
-        var (addresses, routes, ours) = (new AddressTable(), new List<Route>(), new List<int>());
+        var (addresses, routes, ours) = (new LinkAddresses(), new List<Route>(), new List<int>());
         foreach (var device in _tunnel.Devices)
         {
             report.Try(Scope, $"set up {device}", () =>
@@ -61,7 +61,7 @@ internal sealed class TunnelReconciler(Reconciliation report, OverlayConfig conf
         }
         report.Send(Scope, socket, addresses.Difference(new RouteAddresses(socket).Dump(), ours));
         report.Send(Scope, socket, RouteTable.Difference(routes, new RouteRoutes(socket).Dump(), ours));
-        if (_tunnel.Strangers.Count == 0)
+        if (_tunnel.ForeignClusters.Count == 0)
             PeerFirewall.Tunnel(report, _tunnel, netns);
         return true;
     }

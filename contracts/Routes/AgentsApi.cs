@@ -4,8 +4,7 @@ namespace OverlayNet.Contracts.Routes;
 public static class AgentsApi
 {
     public static readonly ApiOperation<HeartbeatRequest, HeartbeatResponse> Heartbeat =
-        new("POST", "/v1/nodes/{id}/heartbeat", Access.OwnNode,
-            "Internal: send a node's heartbeat")
+        new("POST", "/v1/nodes/{id}/heartbeat", Access.OwnNode, "Internal: send a node's heartbeat")
     { Quiet = true, AllowsUnknownFields = true };
 
     public static readonly ApiOperation<HealthReport, ProbeTasks> ReportHealth = new("POST", "/v1/nodes/{id}/health", Access.OwnNode,
@@ -17,8 +16,7 @@ public static class AgentsApi
     { Query = [new("after", "version of the list of health checks that the node already has")] };
 
     public static readonly ApiOperation<ReserveRequest, List<Reservation>> ChangeReserve =
-        new("POST", "/v1/nodes/{id}/reserve", Access.OwnNode,
-            "Internal: release or reserve addresses for a node's stopped containers")
+        new("POST", "/v1/nodes/{id}/reserve", Access.OwnNode, "Internal: release or reserve addresses for a node's stopped containers")
     { AllowsUnknownFields = true };
 
     public static readonly ApiOperation<Endpoint, Endpoint> CommitEndpoint = new("POST", "/v1/nodes/{id}/endpoints", Access.OwnNode,
@@ -31,8 +29,7 @@ public static class AgentsApi
     { Quiet = true, AllowsUnknownFields = true };
 
     public static readonly ApiOperation<CertificateRequestBody, CertificateResponse> Certificate =
-        new("POST", "/v1/nodes/{id}/certificate", Access.OwnNode,
-            "Internal: issue a certificate for a node's current role")
+        new("POST", "/v1/nodes/{id}/certificate", Access.OwnNode, "Internal: issue a certificate for a node's current role")
     { AllowsUnknownFields = true };
 
     public static readonly ApiOperation<AssertRequest, AssertResponse> Assert = new("POST", "/v1/nodes/{id}/assert", Access.OwnNode,

@@ -14,13 +14,13 @@ internal sealed class AnswerTrace
 
     public void Because(string rule) => Rule = rule;
 
-    public void In(NetworkView network, string rule)
+    public void In(NetworkNames network, string rule)
     {
         Network = network.Name;
         Rule = rule;
     }
 
-    public unsafe void Found(NetworkView network, byte* entry, string rule)
+    public unsafe void Found(NetworkNames network, byte* entry, string rule)
     {
         In(network, rule);
         Entry = DnsName.ToText(Table.Entry.Name(entry)).TrimEnd('.');

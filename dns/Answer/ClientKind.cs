@@ -27,6 +27,6 @@ internal static class ClientKinds
         tcp || query.Type == (ushort)RrType.ANY || (query.HasOpt && query.CookieLength != 0) ? ClientKind.Other
         : !query.HasOpt ? ClientKind.Plain
         : query.UdpSize == GlibcUdpSize ? ClientKind.Glibc
-        : query.UdpSize is < GlibcUdpSize or Limits.MaxUdp ? ClientKind.HAProxy
+        : query.UdpSize is < GlibcUdpSize or DnsLimits.MaxUdp ? ClientKind.HAProxy
         : ClientKind.Edns;
 }

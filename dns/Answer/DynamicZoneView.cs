@@ -40,7 +40,7 @@ internal sealed class DynamicZoneView(IDynamicZone zone, DomainSet forwarded, bo
             if (!TryAdd(Header.Size, type, data))
                 break;
             answers++;
-            if (record is ServiceRecord service)
+            if (record is SrvRecord service)
                 targets.TryAdd(service.Target, (position + writer.Length - data.Length + (3 * sizeof(ushort)), service.Addresses));
         }
         foreach (var (at, addresses) in targets.Values.Where(target => target.At <= MaxPointer))
@@ -67,7 +67,7 @@ internal sealed class DynamicZoneView(IDynamicZone zone, DomainSet forwarded, bo
     private static (RrType, byte[]) Encode(ZoneRecord record) => record switch
     {
         AddressRecord(var address) => (TypeOf(address), address.GetAddressBytes()),
-        ServiceRecord(var target, var port, var weight, _) =>
+        SrvRecord(var target, var port, var weight, _) =>
             (RrType.SRV, [0, Priority, (byte)(weight >> 8), (byte)weight, (byte)(port >> 8), (byte)port, .. DnsName.Encode(target)]),
         _ => (RrType.CNAME, DnsName.Encode(((AliasRecord)record).Target)),
     };

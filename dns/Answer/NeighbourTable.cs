@@ -24,7 +24,7 @@ internal sealed class NeighbourTable
     public List<byte[]> Set(IEnumerable<DnsNeighbour> neighbours)
     {
         var named = new List<(byte[] Name, DnsNeighbour Neighbour)>();
-        Span<byte> wire = stackalloc byte[Limits.NameLength];
+        Span<byte> wire = stackalloc byte[DnsLimits.NameLength];
         foreach (var neighbour in neighbours)
         {
             // Docker accepts aliases that no query can contain.

@@ -119,7 +119,7 @@ internal sealed unsafe partial class QueryProcessor
         return false;
     }
 
-    private static bool HasService(ReadOnlySpan<NetworkView> networks, byte* name, int length, uint hash)
+    private static bool HasService(ReadOnlySpan<NetworkNames> networks, byte* name, int length, uint hash)
     {
         foreach (var network in networks)
         {
@@ -186,7 +186,7 @@ internal sealed unsafe partial class QueryProcessor
         Counters.Owned++;
         (_answers, _additionals) = DynamicZoneView.Write(records, new Span<byte>(_packet, _limit), ref _position);
         // A TCP client has no better transport to retry with.
-        _flags1 |= (byte)(Header.Aa | (_answers < records.Count && _limit <= Limits.MaxUdp ? Header.Tc : 0));
+        _flags1 |= (byte)(Header.Aa | (_answers < records.Count && _limit <= DnsLimits.MaxUdp ? Header.Tc : 0));
         return true;
     }
 
@@ -263,9 +263,9 @@ internal sealed unsafe partial class QueryProcessor
     /// <summary>Docker tells a container's name only after its process has started.</summary>
     private bool HasProvisionalName(Scope scope)
     {
-        var name = stackalloc byte[Limits.NameLength];
+        var name = stackalloc byte[DnsLimits.NameLength];
         var length = 0;
-        DnsName.AppendReverse(_client.ToIPAddress(), new Span<byte>(name, Limits.NameLength), ref length);
+        DnsName.AppendReverse(_client.ToIPAddress(), new Span<byte>(name, DnsLimits.NameLength), ref length);
         foreach (var network in scope.Views)
         {
             var table = network.Table;
@@ -339,7 +339,7 @@ internal sealed unsafe partial class QueryProcessor
         return TryAnswer(ref query, network, name, networkAt, domainAt, "fully qualified name");
     }
 
-    private bool TryAnswer(ref ParsedQuery query, NetworkView network, byte* name, int length, int soaOwnerAt, string rule)
+    private bool TryAnswer(ref ParsedQuery query, NetworkNames network, byte* name, int length, int soaOwnerAt, string rule)
     {
         var table = network.Table;
         var entry = table.Find(name, length, NameHash.Compute(name, length));
@@ -357,7 +357,7 @@ internal sealed unsafe partial class QueryProcessor
         return new ReadOnlySpan<byte>(name + at, end - at).SequenceEqual(wire);
     }
 
-    private void Found(NetworkView network, byte* entry, string rule)
+    private void Found(NetworkNames network, byte* entry, string rule)
     {
         Counters.Owned++;
         _owner = network;

@@ -40,7 +40,7 @@ internal sealed unsafe partial class QueryProcessor
     private bool _authenticated;
 
     // Where the name was found; whether it can mean no other in the client's scope; and the size of a sole address.
-    private NetworkView? _owner;
+    private NetworkNames? _owner;
     private bool _unambiguous;
     private int _recordSize;
 
@@ -104,7 +104,7 @@ internal sealed unsafe partial class QueryProcessor
     public const int Forward = -1;
 
     /// <summary>Answers in place.</summary>
-    /// <param name="packet">The query; room for <see cref="Limits.MaxUdp"/> (UDP) or 65535 (TCP) plus <see cref="Slack"/>.</param>
+    /// <param name="packet">The query; room for <see cref="DnsLimits.MaxUdp"/> (UDP) or 65535 (TCP) plus <see cref="Slack"/>.</param>
     /// <param name="length">Octets of the query.</param>
     /// <param name="tcp">Whether the answer may have 65535 octets.</param>
     /// <param name="client">Where it came from: decides which networks are searched.</param>
@@ -155,7 +155,8 @@ internal sealed unsafe partial class QueryProcessor
             return Error(Rcode.FormErr, ref query, tcp, client);
         }
 
-        _limit = tcp ? Limits.Tcp : query.HasOpt ? Math.Clamp((int)query.UdpSize, Limits.PlainUdp, Limits.MaxUdp) : Limits.PlainUdp;
+        _limit = tcp ? DnsLimits.Tcp : query.HasOpt
+            ? Math.Clamp((int)query.UdpSize, DnsLimits.PlainUdp, DnsLimits.MaxUdp) : DnsLimits.PlainUdp;
         _kind = ClientKinds.Of(query, tcp);
         _client = client;
         if (query.HasOpt)
@@ -239,7 +240,7 @@ internal sealed unsafe partial class QueryProcessor
     {
         if ((answer[Header.Flags2] & Header.RcodeMask) == (int)Rcode.NxDomain && _shadowTable is not null)
             return WriteShadow(tcp, client);
-        answer.CopyTo(new Span<byte>(_packet, Limits.Tcp));
+        answer.CopyTo(new Span<byte>(_packet, DnsLimits.Tcp));
         _position = answer.Length;
         _rcode = answer[Header.Flags2] & Header.RcodeMask;
         Counters.Count((Rcode)_rcode);
@@ -370,7 +371,7 @@ internal sealed unsafe partial class QueryProcessor
         var p = _packet + _position;
         p[0] = 0;
         Write16(p + 1, (int)RrType.OPT);
-        Write16(p + 3, Limits.EdnsUdp);
+        Write16(p + 3, DnsLimits.EdnsUdp);
         p[5] = (byte)(_rcode >> 4);
         p[6] = 0;
         p[7] = query.DnssecOk ? (byte)0x80 : (byte)0;

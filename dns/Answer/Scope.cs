@@ -6,18 +6,18 @@ namespace OverlayNet.Dns.Answer;
 /// <summary>The networks one client sees, in search order. Immutable; the views inside change by themselves.</summary>
 internal sealed class Scope
 {
-    private readonly NetworkView?[] _byLabel;
+    private readonly NetworkNames?[] _byLabel;
     private readonly uint[] _labelHash;
 
     /// <param name="views">In search order, the nodes' view last.</param>
     /// <param name="internalOnly">No network with a way out is among them.</param>
-    public Scope(NetworkView[] views, bool internalOnly)
+    public Scope(NetworkNames[] views, bool internalOnly)
     {
         Views = views;
         InternalOnly = internalOnly;
         Subnets = [.. views.SelectMany(v => v.Network.Subnets)];
         var size = (int)System.Numerics.BitOperations.RoundUpToPowerOf2((uint)Math.Max(4, views.Length * 4));
-        _byLabel = new NetworkView?[size];
+        _byLabel = new NetworkNames?[size];
         _labelHash = new uint[size];
         foreach (var (view, label) in views.Select(view => (view, view.Label)).Concat(views.Select(view => (view, view.Labels[^1]))))
         {
@@ -32,7 +32,7 @@ internal sealed class Scope
         }
     }
 
-    public NetworkView[] Views { get; }
+    public NetworkNames[] Views { get; }
 
     /// <summary>Not counting the nodes' view.</summary>
     public bool HasSeveralNetworks => Views.Length > 2;
@@ -48,7 +48,7 @@ internal sealed class Scope
     public IPNetwork[] Subnets { get; }
 
     /// <summary>The network with this name (lower-case wire label), or null.</summary>
-    public NetworkView? Find(ReadOnlySpan<byte> label)
+    public NetworkNames? Find(ReadOnlySpan<byte> label)
     {
         var hash = NameHash.Compute(label);
         for (var i = hash & (uint)(_byLabel.Length - 1); ; i = (i + 1) & (uint)(_byLabel.Length - 1))

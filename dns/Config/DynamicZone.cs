@@ -26,4 +26,4 @@ public sealed record AddressRecord(IPAddress Address) : ZoneRecord;
 public sealed record AliasRecord(string Target) : ZoneRecord;
 
 /// <param name="Addresses">The target's, for the additional section.</param>
-public sealed record ServiceRecord(string Target, int Port, int Weight, IReadOnlyList<IPAddress> Addresses) : ZoneRecord;
+public sealed record SrvRecord(string Target, int Port, int Weight, IReadOnlyList<IPAddress> Addresses) : ZoneRecord;

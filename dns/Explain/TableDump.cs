@@ -6,7 +6,7 @@ namespace OverlayNet.Dns;
 internal static unsafe class TableDump
 {
     /// <summary>Adds every record of a view; names without records are listed with an empty type.</summary>
-    public static void Add(NetworkView view, List<DnsTableRecord> records)
+    public static void Add(NetworkNames view, List<DnsTableRecord> records)
     {
         var table = view.Table;
         table.ForEach(entry =>

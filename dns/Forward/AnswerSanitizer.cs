@@ -36,7 +36,7 @@ internal sealed class AnswerSanitizer
     {
         answer = null!;
         var reader = new MessageReader(message);
-        Span<byte> scratch = stackalloc byte[Limits.NameLength];
+        Span<byte> scratch = stackalloc byte[DnsLimits.NameLength];
         if (reader.Count(Header.QdCount) != 1 || !reader.TryReadQuestion(scratch, out _, out _, out _))
             return false;
 
@@ -215,7 +215,7 @@ internal sealed class AnswerSanitizer
     {
         var (before, names, _, _) = LayoutOf(record.Type);
         var (position, hash) = (record.DataAt + before, NameHash.Compute(reader.Message.Slice(record.DataAt, before)));
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         for (; names > 0 && reader.TryReadName(ref position, name, out var length); names--)
             hash = hash * 31 + NameHash.Compute(Lower(name[..length]));
         return hash * 31 + NameHash.Compute(reader.Message[position..(record.DataAt + record.DataLength)]);
@@ -284,7 +284,7 @@ internal sealed class AnswerSanitizer
         if (record.Type == RrType.CNAME)
         {
             var position = record.DataAt;
-            Span<byte> target = stackalloc byte[Limits.NameLength];
+            Span<byte> target = stackalloc byte[DnsLimits.NameLength];
             if (!reader.TryReadName(ref position, target, out var length))
                 return false;
             var lower = Lower(target[..length]);
@@ -325,7 +325,7 @@ internal sealed class AnswerSanitizer
 
     private static byte[] Owner(MessageReader reader, in WireRecord record)
     {
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         var position = record.OwnerAt;
         reader.TryReadName(ref position, name, out var length);
         return Lower(name[..length]);
@@ -340,7 +340,7 @@ internal sealed class AnswerSanitizer
 
     private bool TryCopy(MessageReader reader, in WireRecord record)
     {
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         var position = record.OwnerAt;
         if (!reader.TryReadName(ref position, name, out var length))
             return false;
@@ -379,7 +379,7 @@ internal sealed class AnswerSanitizer
             return false;
         _writer.Bytes(reader.Message[position..end]);
         _writer.PatchU16(lengthAt, _writer.Length - lengthAt - 2);
-        return _writer.Length <= Limits.Tcp - QuerySlack;
+        return _writer.Length <= DnsLimits.Tcp - QuerySlack;
     }
 
     private const int QuerySlack = 64;

@@ -111,7 +111,7 @@ internal sealed partial class Forwarder : IDisposable
         {
             var resolvers = _config.Upstreams.Count > 0 || _config.ResolvConfPath is null
                 ? HostResolvers.None with { Servers = [.. _config.Upstreams.Where(u => !_own.Contains(u.Address))] }
-                : ResolvConf.Read(_config.ResolvConfPath, _own, ResolvConf.ReadFile);
+                : ResolvConfReader.Read(_config.ResolvConfPath, _own, ResolvConfReader.ReadFile);
             var current = _upstreams;
             if (resolvers.Equals(current.Resolvers) && SameDomains(_config.Domains, current.Domains))
                 return;

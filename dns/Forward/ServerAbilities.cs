@@ -6,7 +6,7 @@ namespace OverlayNet.Dns.Forward;
 /// </summary>
 internal sealed class Inability(TimeProvider time)
 {
-    private const int QuestionsToBelieve = 3;
+    private const int QueriesToBelieve = 3;
     private static readonly TimeSpan Believed = TimeSpan.FromMinutes(10);
 
     private readonly Lock _lock = new();
@@ -30,7 +30,7 @@ internal sealed class Inability(TimeProvider time)
     {
         lock (_lock)
         {
-            if (++_questions >= QuestionsToBelieve)
+            if (++_questions >= QueriesToBelieve)
                 _since ??= time.GetTimestamp();
         }
     }

@@ -7,7 +7,7 @@ namespace OverlayNet.Dns.Forward;
 internal sealed class ServerDialogue
 {
     /// <summary>Times a question is put to a server in new words; what is merely sent again does not count.</summary>
-    private const int MaxQuestions = 12;
+    private const int MaxQueries = 12;
 
     /// <summary>Times a server that reports failure is asked in all.</summary>
     private const int MaxFailures = 3;
@@ -246,7 +246,7 @@ internal sealed class ServerDialogue
 
     private void Ask(QuestionForm form)
     {
-        if (_questions++ >= MaxQuestions)
+        if (_questions++ >= MaxQueries)
         {
             IsUseless = true;
             return;

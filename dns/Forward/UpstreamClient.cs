@@ -113,7 +113,7 @@ internal sealed class UpstreamClient(TimeProvider time, Func<AddressFamily, Sock
             using var socket = Open(upstream, SocketType.Dgram);
             await socket.ConnectAsync(upstream, ends.Token);
             await socket.SendAsync(query, ends.Token);
-            return await socket.ReceiveAsync(new byte[Limits.PlainUdp], ends.Token) >= Header.Size;
+            return await socket.ReceiveAsync(new byte[DnsLimits.PlainUdp], ends.Token) >= Header.Size;
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException)
         {

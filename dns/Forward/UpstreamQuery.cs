@@ -35,15 +35,15 @@ internal sealed record UpstreamQuery(byte[] Name, RrType Type, bool DnssecOk, bo
             return message;
         message[Header.ArCount + 1] = 1;
         message[at + 6] = (byte)RrType.OPT;
-        message[at + 7] = Limits.EdnsUdp >> 8;
-        message[at + 8] = Limits.EdnsUdp & 0xFF;
+        message[at + 7] = DnsLimits.EdnsUdp >> 8;
+        message[at + 8] = DnsLimits.EdnsUdp & 0xFF;
         message[at + 11] = DnssecOk ? (byte)0x80 : (byte)0;
         return message;
     }
 
     private static void MixCase(Span<byte> name)
     {
-        Span<byte> coins = stackalloc byte[Limits.NameLength];
+        Span<byte> coins = stackalloc byte[DnsLimits.NameLength];
         RandomNumberGenerator.Fill(coins[..name.Length]);
         for (var i = 0; i < name.Length; i++)
         {

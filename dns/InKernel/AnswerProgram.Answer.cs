@@ -71,8 +71,8 @@ internal sealed partial class AnswerProgram
         void WriteOpt(int at)
         {
             _b.Store(BpfSize.Byte, Frame, Answer + at + 2, (int)RrType.OPT);
-            _b.Store(BpfSize.Byte, Frame, Answer + at + 3, Limits.EdnsUdp >> 8);
-            _b.Store(BpfSize.Byte, Frame, Answer + at + 4, Limits.EdnsUdp & 0xff);
+            _b.Store(BpfSize.Byte, Frame, Answer + at + 3, DnsLimits.EdnsUdp >> 8);
+            _b.Store(BpfSize.Byte, Frame, Answer + at + 4, DnsLimits.EdnsUdp & 0xff);
             _b.Load(BpfSize.Byte, R1, Frame, Tail + 11);
             _b.Alu(BpfArithmetic.And, R1, DnssecOk);
             _b.Store(BpfSize.Byte, Frame, Answer + at + 7, R1);

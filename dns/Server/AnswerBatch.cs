@@ -135,7 +135,7 @@ internal sealed unsafe class AnswerBatch : IDisposable
             if (first.Members == 0)
                 continue;
             // The kernel does not fragment segments.
-            var merge = first.Members >= FewestMerged && socket.Segments && first.Length <= Limits.EdnsUdp;
+            var merge = first.Members >= FewestMerged && socket.Segments && first.Length <= DnsLimits.EdnsUdp;
             if (merge)
                 Merged += first.Members - 1;
             for (var member = i; member >= 0; member = _answers[member].Next)

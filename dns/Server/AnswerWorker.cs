@@ -8,7 +8,7 @@ namespace OverlayNet.Dns.Server;
 /// <summary>A processor with a buffer for the largest message, for work away from the UDP threads.</summary>
 internal sealed unsafe class AnswerWorker
 {
-    private readonly byte[] _array = GC.AllocateUninitializedArray<byte>(Limits.Tcp + 2 * QueryProcessor.Slack, pinned: true);
+    private readonly byte[] _array = GC.AllocateUninitializedArray<byte>(DnsLimits.Tcp + 2 * QueryProcessor.Slack, pinned: true);
 
     public AnswerWorker(QueryProcessor processor)
     {
@@ -23,7 +23,7 @@ internal sealed unsafe class AnswerWorker
     /// <summary>Copies a query in; false when it is too long to be one.</summary>
     public bool Load(ReadOnlySpan<byte> query)
     {
-        if (query.Length > Limits.Tcp)
+        if (query.Length > DnsLimits.Tcp)
             return false;
         query.CopyTo(_array);
         return true;

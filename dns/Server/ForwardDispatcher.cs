@@ -15,12 +15,12 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
 {
     /// <summary>Queries may wait, for each question that upstreams may be asked: libraries repeat theirs every second, and bursts take
     /// turns.</summary>
-    private const int WaitingPerQuestion = 4;
+    private const int WaitingPerQuery = 4;
 
     private static readonly TimeSpan OwnNameTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly ClientQuota _waiting = new(options.ForwardsInFlight * WaitingPerQuestion,
-        options.ForwardsPerClient * WaitingPerQuestion);
+    private readonly ClientQuota _waiting = new(options.ForwardsInFlight * WaitingPerQuery,
+        options.ForwardsPerClient * WaitingPerQuery);
     private long _cacheHits;
     private readonly ChangeSignal _namesChanged = new();
 

@@ -10,7 +10,7 @@ namespace OverlayNet.Dns.Server;
 /// <param name="processor">Makes those other answers; not the one that answers clients.</param>
 internal sealed unsafe class KernelLearner(KernelAnswers kernel, QueryProcessor processor)
 {
-    private readonly byte[] _packet = new byte[Limits.PlainUdp + QueryProcessor.Slack];
+    private readonly byte[] _packet = new byte[DnsLimits.PlainUdp + QueryProcessor.Slack];
 
     /// <inheritdoc cref="KernelAnswers.Version"/>
     public int Version => kernel.Version;

@@ -90,7 +90,8 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
     private static byte[]? AsIPv4Query(byte[] query, byte[] answer)
     {
         var reader = new MessageReader(answer);
-        if (answer.Length < Header.Size || !reader.TryReadQuestion(stackalloc byte[Limits.NameLength], out var length, out var type, out _)
+        if (answer.Length < Header.Size
+            || !reader.TryReadQuestion(stackalloc byte[DnsLimits.NameLength], out var length, out var type, out _)
             || type != RrType.AAAA || reader.Rcode != (int)Rcode.NoError || reader.Count(Header.AnCount) + reader.Count(Header.NsCount) > 0
             || Header.Size + length + 2 > query.Length)
             return null;
@@ -105,7 +106,7 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         var reader = new MessageReader(answer);
         if (accepted != Accepted.OwnRecords)
             return accepted == Accepted.All || reader.Rcode == (int)Rcode.NoError;
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         if (reader.Rcode != (int)Rcode.NoError || !reader.TryReadQuestion(name, out var length, out _, out _))
             return false;
         if (reader.Count(Header.AnCount) == 0 || !reader.TryReadRecord(out var record))

@@ -55,7 +55,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
     public void EnumerateEndpoint<TSink>(DnsEndpoint endpoint, DnsService? service, ref TSink sink)
         where TSink : struct, IContributionSink
     {
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         var length = 0;
         if (DnsName.TryAppend(endpoint.Name, name, ref length))
         {
@@ -227,7 +227,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
     private static void ServiceName<TSink>(DnsService service, string text, ref TSink sink)
         where TSink : struct, IContributionSink
     {
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         var length = 0;
         if (!DnsName.TryAppend(text, name, ref length))
             return;
@@ -258,7 +258,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
     {
         if (address is null)
             return;
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         var length = 0;
         DnsName.AppendReverse(address, name, ref length);
         sink.Add(name[..length], new(kind, detail));
@@ -267,10 +267,10 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
     /// <summary>Wire form with the root octet of <c>first[.second].network.dc.domain</c>.</summary>
     private byte[] FullName(string first, string? second)
     {
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         var length = 0;
         var valid = DnsName.TryAppend(first, name, ref length) && (second is null || DnsName.TryAppend(second, name, ref length));
-        if (!valid || length + suffix.Length > Limits.NameLength)
+        if (!valid || length + suffix.Length > DnsLimits.NameLength)
             length = 0;
         suffix.CopyTo(name[length..]);
         return name[..(length + suffix.Length)].ToArray();

@@ -6,7 +6,7 @@ namespace OverlayNet.Dns.Table;
 /// Layout of an entry in the blob: all answers of one name, in host byte order but for the record bytes, which go out
 /// as they are. An entry never changes once published.
 /// <code>
-/// 0  u32 owner      who contributed the name (see NetworkView)
+/// 0  u32 owner      who contributed the name (see NetworkNames)
 /// 4  u32 size       of the whole entry
 /// 8  u8  flags      1: several contributions were merged, 2: the name of a service, 4: a container's name or alias,
 ///                   8: the reverse name of a container whose name is not known yet

@@ -82,7 +82,7 @@ internal static class Header
     public const byte RcodeMask = 0x0F;
 }
 
-internal static class Limits
+internal static class DnsLimits
 {
     /// <summary>RFC 1035 §3.1: 255 octets with the root's length octet.</summary>
     public const int NameLength = 255;

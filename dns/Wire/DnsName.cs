@@ -63,12 +63,12 @@ internal static class DnsName
                 }
             }
 
-            if (c > 255 || ++length > Limits.LabelLength || position >= wire.Length || position - start >= Limits.NameLength - 1)
+            if (c > 255 || ++length > DnsLimits.LabelLength || position >= wire.Length || position - start >= DnsLimits.NameLength - 1)
                 return false;
             wire[position++] = ToLower((byte)c);
         }
 
-        if (position - start > Limits.NameLength - 1)
+        if (position - start > DnsLimits.NameLength - 1)
             return false;
         offset = position;
         return true;
@@ -78,7 +78,7 @@ internal static class DnsName
     /// <exception cref="FormatException">The text is not a domain name.</exception>
     public static byte[] Encode(string text)
     {
-        Span<byte> wire = stackalloc byte[Limits.NameLength + 1];
+        Span<byte> wire = stackalloc byte[DnsLimits.NameLength + 1];
         var length = 0;
         if (text is not "." and not "" && !TryAppend(text, wire, ref length))
             throw new FormatException($"'{text}' is not a domain name: each label must be 1-63 bytes, and the name at most 255.");

@@ -53,7 +53,7 @@ internal ref struct MessageReader(ReadOnlySpan<byte> message)
                 continue;
             }
 
-            if (size > Limits.LabelLength || length + size + 1 > Limits.NameLength || at + size + 1 > _message.Length)
+            if (size > DnsLimits.LabelLength || length + size + 1 > DnsLimits.NameLength || at + size + 1 > _message.Length)
                 return false;
             _message.Slice(at, size + 1).CopyTo(name[length..]);
             length += size + 1;
@@ -86,7 +86,7 @@ internal ref struct MessageReader(ReadOnlySpan<byte> message)
         record = default;
         var ownerAt = Position;
         var position = Position;
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         if (!TryReadName(ref position, name, out _) || position + 10 > _message.Length)
             return false;
         var head = _message.Slice(position, 10);

@@ -8,7 +8,7 @@ namespace OverlayNet.Dns;
 internal unsafe struct ParsedQuery
 {
     /// <summary>Room for a whole name and the vector stores that write past it.</summary>
-    private const int NameRoom = Limits.NameLength + 17;
+    private const int NameRoom = DnsLimits.NameLength + 17;
 
     /// <summary>Lower-case wire name with the root octet.</summary>
     public fixed byte Lower[NameRoom];
@@ -58,11 +58,11 @@ internal unsafe struct ParsedQuery
             var size = packet[position];
             if (size == 0)
                 break;
-            if (size > Limits.LabelLength)
+            if (size > DnsLimits.LabelLength)
                 return false;
             LabelAt[labels++] = (byte)(position - Header.Size);
             position += size + 1;
-            if (position - Header.Size >= Limits.NameLength)
+            if (position - Header.Size >= DnsLimits.NameLength)
                 return false;
         }
 
@@ -107,7 +107,7 @@ internal unsafe struct ParsedQuery
         HasOpt = false;
         DnssecOk = false;
         EdnsVersion = 0;
-        UdpSize = Limits.PlainUdp;
+        UdpSize = DnsLimits.PlainUdp;
         CookieLength = 0;
         KeepaliveAsked = false;
         var position = QuestionEnd;
@@ -199,7 +199,7 @@ internal unsafe struct ParsedQuery
                 return position <= length;
             }
 
-            if (size > Limits.LabelLength)
+            if (size > DnsLimits.LabelLength)
                 return false;
             position += size + 1;
         }

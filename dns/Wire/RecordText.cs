@@ -24,7 +24,7 @@ internal static class RecordText
     /// <summary>A record of a message, or null when it is malformed.</summary>
     public static DnsRecord? Format(MessageReader reader, in WireRecord record)
     {
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         var position = record.OwnerAt;
         if (!reader.TryReadName(ref position, name, out var length))
             return null;
@@ -63,7 +63,7 @@ internal static class RecordText
 
     private static string Name(MessageReader reader, int position, out int next)
     {
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         var text = reader.TryReadName(ref position, name, out var length) ? DnsName.ToText(name[..length]) : "?";
         next = position;
         return text;

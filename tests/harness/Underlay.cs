@@ -1,4 +1,5 @@
 using System.Net;
+using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Overlay;
@@ -76,7 +77,7 @@ public sealed class Host(string name, OverlayNet.Overlay.Overlay overlay, Overla
     public string Netns(string network) => $"on-{Config.NodeShortId}-{network}";
 
     /// <summary>Applies and expects no error.</summary>
-    public ApplyReport Apply()
+    public OverlayReport Apply()
     {
         var report = Overlay.Apply(Config);
         Assert.Empty(report.Errors);

@@ -9,7 +9,7 @@ internal sealed record CaptureOptions
     public string? Write { get; init; }
     public int? MaxPackets { get; init; }
     public TimeSpan? Duration { get; init; }
-    public int SnapLength { get; init; } = BpfProgram.MaxSnapLength;
+    public int SnapLength { get; init; } = ClassicFilter.MaxSnapLength;
 
     /// <summary>A new file is started after this many bytes. With <see cref="Files"/>, the files form a ring.</summary>
     public long? FileBytes { get; init; }

@@ -106,7 +106,7 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
         if (target.Address is { } literal)
             return [literal];
         if (TraceWalk.Resolver(endpoint.Name, ContainerFiles.ResolvConf(endpoint), NodeResolver.AddressesIn(network),
-            server => DnsProbe.AskStranger(client, server, node.Snapshot.ClusterDomain)) is { } resolver)
+            server => DnsProbe.AskForeignServer(client, server, node.Snapshot.ClusterDomain)) is { } resolver)
             hops.Add(resolver);
         if (DockerRedirect.Missing(endpoint) is { } missing)
             hops.Add(TraceWalk.Fault("resolver", endpoint.Name, DockerRedirect.Problem, missing, DockerRedirect.Remedy));

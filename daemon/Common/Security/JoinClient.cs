@@ -8,6 +8,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Security;
 

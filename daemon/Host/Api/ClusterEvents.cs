@@ -8,6 +8,7 @@ using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
+using OverlayNet.Kernel.Loops;
 using static OverlayNet.Contracts.OverlayNetJson;
 
 namespace OverlayNet.Daemon.Api;

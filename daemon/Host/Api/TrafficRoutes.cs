@@ -6,6 +6,7 @@ using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel.Loops;
 using static OverlayNet.Contracts.OverlayNetJson;
 
 namespace OverlayNet.Daemon.Api;

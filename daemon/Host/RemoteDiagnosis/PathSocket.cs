@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.RemoteDiagnosis;
 

@@ -4,6 +4,7 @@ using System.Text;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Health.Probers;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 using static OverlayNet.Contracts.RegisteredCheck;
 
 namespace OverlayNet.Daemon.Consul;

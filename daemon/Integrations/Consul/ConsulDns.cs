@@ -63,7 +63,7 @@ internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
                 .Select(node => node.Address)) : NoName;
         found = found.ConvertAll(entry => WithAddresses(entry, query, followed));
         if (query.Type == RrType.SRV)
-            return new(Rcode.NoError, [.. found.Select(ToRecord).OfType<ServiceRecord>().DistinctBy(one => (one.Target, one.Port))]);
+            return new(Rcode.NoError, [.. found.Select(ToRecord).OfType<SrvRecord>().DistinctBy(one => (one.Target, one.Port))]);
         return found.TrueForAll(entry => entry.Addresses.Count == 0) && ServiceRequest.IsHostName(found[0].Service.Address)
             ? new(Rcode.NoError, [new AliasRecord(found[0].Service.Address)])
             : Addresses(query, found.SelectMany(entry => entry.Addresses));
@@ -95,7 +95,7 @@ internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
             .Select(address => new AddressRecord(address)),
     ]);
 
-    private static ServiceRecord? ToRecord(ConsulEntry entry)
+    private static SrvRecord? ToRecord(ConsulEntry entry)
     {
         var (node, service, checks) = entry;
         var weight = checks.All(check => check.Status == RegisteredCheck.Passing) ? service.Weights.Passing : service.Weights.Warning;

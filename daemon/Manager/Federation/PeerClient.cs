@@ -7,6 +7,7 @@ using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Federation;
 

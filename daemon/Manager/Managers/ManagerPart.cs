@@ -60,7 +60,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         };
         _loops = new LoopGroup(time);
         Health = new HealthSharing(() => Snapshot, NodeId, _http, time, _loops.Stopping);
-        Peers = new ManagerPeers(() => Snapshot, Report, beats => Registry?.Heartbeats.HeardElsewhere(beats), _http, time);
+        Peers = new ManagerPeers(() => Snapshot, Report, heartbeats => Registry?.Heartbeats.HeardElsewhere(heartbeats), _http, time);
         Propagation = new Propagation(() => Peers.ExchangeSoon(_loops.Stopping), time);
         Rollback = new RollbackRepair(Store, Peers, time);
         Backups = new BackupSchedule(
@@ -435,7 +435,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             StoreBytes = _status?.DbSize ?? 0,
             StoreToken = Store.Record?.Token,
             Trouble = StoreProblem ?? string.Join("; ", _status?.Errors ?? []),
-            Beats = Registry?.Heartbeats.OwnBeats() ?? [],
+            Beats = Registry?.Heartbeats.OwnHeartbeats() ?? [],
         };
     }
 }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;

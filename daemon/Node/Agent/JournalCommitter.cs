@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;

@@ -77,7 +77,7 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
                 errors[listen.Address.ToString()] = _leftToHost.Contains(key) ? HostServerError : e.Message;
             }
         }
-        DropStrangers();
+        DropUnclaimed();
         return errors;
     }
 
@@ -162,7 +162,7 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
     }
 
     /// <summary>What the predecessor left and nobody wants any more would keep a removed network's namespace alive.</summary>
-    private void DropStrangers()
+    private void DropUnclaimed()
     {
         foreach (var (name, handle) in keeper.Inherited)
         {

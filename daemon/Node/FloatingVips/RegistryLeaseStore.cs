@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;

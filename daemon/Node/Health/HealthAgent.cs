@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;

@@ -67,7 +67,7 @@ public static class TunnelPlanner
             Devices = keys.ConvertAll(Device),
             Peers = own.IsOurs ? [.. peers] : [],
             Prefix = TunnelAddresses.Prefix(snapshot.ClusterId),
-            Strangers = clusters.ConvertAll(cluster => (TunnelAddresses.Prefix(cluster.Peer.Id), PeerPlanner.PortOf(cluster.Peer))),
+            ForeignClusters = clusters.ConvertAll(cluster => (TunnelAddresses.Prefix(cluster.Peer.Id), PeerPlanner.PortOf(cluster.Peer))),
             Forwards = clusters.Any(cluster => cluster.Routes.Any(route => route.Ours?.Id == node.NodeId)),
         };
 
@@ -127,7 +127,8 @@ public static class TunnelPlanner
     /// <summary>The plan before where it says the same: then the devices are not looked at.</summary>
     /// <param name="before">Of the same <see cref="NodeFacts"/>.</param>
     public static TunnelConfig? Unchanged(TunnelConfig? before, TunnelConfig? next) =>
-        before is not null && next is not null && before.Forwards == next.Forwards && before.Strangers.SequenceEqual(next.Strangers)
+        before is not null && next is not null && before.Forwards == next.Forwards
+            && before.ForeignClusters.SequenceEqual(next.ForeignClusters)
         && before.Peers.Count == next.Peers.Count && before.Peers.Zip(next.Peers).All(pair =>
             pair.First with { AllowedIps = pair.Second.AllowedIps } == pair.Second
             && pair.First.AllowedIps.SequenceEqual(pair.Second.AllowedIps))

@@ -69,7 +69,7 @@ public sealed partial class Heartbeat(
     {
         while (!_thread.IsStopping)
         {
-            // The next beat is due all the same: managers take a node that is silent for dead.
+            // The next heartbeat is due all the same: managers take a node without heartbeats for dead.
             Supervisor.Guard(Name, "", Beat);
             var before = Stopwatch.GetTimestamp();
             var pause = PausePerReport * _reports < interval ? PausePerReport * _reports : interval;

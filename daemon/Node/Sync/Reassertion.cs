@@ -1,5 +1,6 @@
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;

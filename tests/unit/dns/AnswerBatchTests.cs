@@ -50,7 +50,7 @@ public sealed unsafe class AnswerBatchTests
     public void TheLargestAnswersDoNotExceedAMessage()
     {
         using var peers = new Peers(IPAddress.Loopback, clients: 1);
-        var messages = peers.Send([.. Enumerable.Repeat((0, Limits.EdnsUdp), Capacity)]);
+        var messages = peers.Send([.. Enumerable.Repeat((0, DnsLimits.EdnsUdp), Capacity)]);
         Assert.Equal(2, messages);
         peers.AssertAllArrived();
     }
@@ -78,7 +78,7 @@ public sealed unsafe class AnswerBatchTests
         private readonly Socket _options;
         private readonly Socket[] _clients;
         private readonly List<string>[] _expected;
-        private readonly byte[] _packets = GC.AllocateArray<byte>(Capacity * Limits.EdnsUdp, pinned: true);
+        private readonly byte[] _packets = GC.AllocateArray<byte>(Capacity * DnsLimits.EdnsUdp, pinned: true);
         private readonly byte[] _addresses = GC.AllocateArray<byte>(Capacity * 32, pinned: true);
         private int _serial;
 
@@ -108,12 +108,12 @@ public sealed unsafe class AnswerBatchTests
                 for (var i = 0; i < answers.Length; i++)
                 {
                     var (client, length) = answers[i];
-                    var packet = _packets.AsSpan(i * Limits.EdnsUdp, length);
+                    var packet = _packets.AsSpan(i * DnsLimits.EdnsUdp, length);
                     new Random(_serial++).NextBytes(packet);
                     _expected[client].Add(Convert.ToHexString(packet));
                     var address = _clients[client].LocalEndPoint!.Serialize();
                     address.Buffer.Span[..address.Size].CopyTo(_addresses.AsSpan(i * 32));
-                    Batch.Add(packets + i * Limits.EdnsUdp, length, addresses + i * 32, address.Size);
+                    Batch.Add(packets + i * DnsLimits.EdnsUdp, length, addresses + i * 32, address.Size);
                 }
 
                 return Batch.Send(_server);

@@ -138,7 +138,7 @@ internal static class Fuzzing
         var cookies = new ServerCookies(TimeProvider.System);
         var worker = new AnswerWorker(new QueryProcessor(cookies));
         var client = ClientAddress.From(IPAddress.Loopback);
-        var max = tcp ? Limits.Tcp : Limits.MaxUdp;
+        var max = tcp ? DnsLimits.Tcp : DnsLimits.MaxUdp;
         var before = GC.GetTotalMemory(forceFullCollection: true);
         for (var i = 0; i < count; i++)
         {
@@ -180,7 +180,7 @@ internal static class Fuzzing
             var tcp = random.Next(2) == 0;
             Assert.Equal(QueryProcessor.Forward, worker.Processor.Process(worker.Packet, query.Length, tcp, client, view));
             var length = worker.Processor.WriteForwarded(answer, 5, null, tcp, client);
-            Check(worker.Answer(length).ToArray(), query, tcp ? Limits.Tcp : Limits.MaxUdp);
+            Check(worker.Answer(length).ToArray(), query, tcp ? DnsLimits.Tcp : DnsLimits.MaxUdp);
             var reply = Reply.Parse(worker.Answer(length).ToArray());
             Assert.DoesNotContain(reply.Answers,
                 a => a.Name.EndsWith("evil.test.", StringComparison.OrdinalIgnoreCase) && !IsAliasTarget(reply, a.Name));
@@ -379,7 +379,7 @@ internal static class Fuzzing
     private static ListenerView View()
     {
         var zone = new ZoneInfo("overlay.internal", "dc1", 1) { Synced = true };
-        var network = new NetworkView("n1", "front", zone.Suffix, 5);
+        var network = new NetworkNames("n1", "front", zone.Suffix, 5);
         network.Apply(SampleConfig.Front with
         {
             Services =

@@ -74,11 +74,11 @@ public sealed unsafe class LastingAnswerTests
     {
         var views = networks.Select(network =>
         {
-            var view = new NetworkView(network.Id, network.Name, Zone.Suffix, 5);
+            var view = new NetworkNames(network.Id, network.Name, Zone.Suffix, 5);
             view.Apply(network);
             return view;
         }).ToList();
-        var nodes = new NetworkView("", "node", Zone.Suffix, 5, reverse: false);
+        var nodes = new NetworkNames("", "node", Zone.Suffix, 5, reverse: false);
         nodes.Apply(new DnsNetwork { Id = "", Name = "node", Endpoints = [SampleConfig.Endpoint("n", "node-a", "192.0.2.1")] });
         var listener = new ListenerView(Zone, new Scope([.. views, nodes], internalOnly: false), null, [], null, false);
         var processor = new QueryProcessor(new ServerCookies(TimeProvider.System));

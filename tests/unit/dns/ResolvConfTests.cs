@@ -11,7 +11,7 @@ public sealed class ResolvConfTests
     {
         const string text = "# comment\nsearch example\nnameserver 192.0.2.1\nnameserver\t2001:db8::1 # two\nnameserver 127.0.0.53\n" +
             "nameserver 10.1.0.1\nnameserver nonsense\nnameserverx 192.0.2.9\nnameserver 192.0.2.1\n";
-        var resolvers = ResolvConf.Read("f", [IPAddress.Parse("10.1.0.1")], _ => text);
+        var resolvers = ResolvConfReader.Read("f", [IPAddress.Parse("10.1.0.1")], _ => text);
         Assert.Equal(["192.0.2.1:53", "[2001:db8::1]:53", "127.0.0.53:53"], resolvers.Servers.Select(s => s.ToString()));
         Assert.Empty(resolvers.Substitutes);
         Assert.False(resolvers.Rotate || resolvers.UseTcp);
@@ -23,40 +23,41 @@ public sealed class ResolvConfTests
     [InlineData("search . a..example $(id) corp\n", "corp")]
     [InlineData("nameserver 192.0.2.1\n", "")]
     public void TheLastSearchListCounts(string text, string domains) =>
-        Assert.Equal(domains, string.Join(' ', ResolvConf.SearchDomains(text)));
+        Assert.Equal(domains, string.Join(' ', ResolvConfReader.SearchDomains(text)));
 
     [Theory]
     [InlineData("options ndots:3 rotate\noptions ndots:2 ndots:x\n# ndots:9\n", 2)]
     [InlineData("options rotate\n", 1)]
-    public void TheLastNdotsCounts(string text, int ndots) => Assert.Equal(ndots, ResolvConf.Ndots(text));
+    public void TheLastNdotsCounts(string text, int ndots) => Assert.Equal(ndots, ResolvConfReader.Ndots(text));
 
     [Theory]
     [InlineData("nameserver 192.0.2.1\n", "node4.corp.example", "corp.example")]
     [InlineData("nameserver 192.0.2.1\n", "node4", "")]
     [InlineData("search .\n", "node4.corp.example", "")]
     public void WithoutASearchListTheHostNamesDomainCounts(string text, string hostName, string domains) =>
-        Assert.Equal(domains, string.Join(' ', ResolvConf.SearchDomains(text, hostName)));
+        Assert.Equal(domains, string.Join(' ', ResolvConfReader.SearchDomains(text, hostName)));
 
     [Fact]
     public void OnlyTheFirstThreeServersCount() => Assert.Equal(["192.0.2.1:53", "192.0.2.2:53", "192.0.2.3:53"],
-        ResolvConf.Read("f", [], _ => string.Concat("1234".Select(i => $"nameserver 192.0.2.{i}\n"))).Servers.Select(s => s.ToString()));
+        ResolvConfReader.Read("f", [], _ => string.Concat("1234".Select(i => $"nameserver 192.0.2.{i}\n")))
+            .Servers.Select(s => s.ToString()));
 
     [Fact]
     public void IndentedLinesDoNotCount() => Assert.Equal("192.0.2.3:53",
-        Assert.Single(ResolvConf.Read("f", [], _ => " nameserver 192.0.2.1\n\tnameserver 192.0.2.2\nnameserver 192.0.2.3\n").Servers)
+        Assert.Single(ResolvConfReader.Read("f", [], _ => " nameserver 192.0.2.1\n\tnameserver 192.0.2.2\nnameserver 192.0.2.3\n").Servers)
             .ToString());
 
     [Fact]
     public void OptionsAreFollowed()
     {
-        var resolvers = ResolvConf.Read("f", [], _ => "nameserver 192.0.2.1\noptions ndots:2 rotate\noptions use-vc\n");
+        var resolvers = ResolvConfReader.Read("f", [], _ => "nameserver 192.0.2.1\noptions ndots:2 rotate\noptions use-vc\n");
         Assert.True(resolvers is { Rotate: true, UseTcp: true });
     }
 
     [Fact]
     public void TheStubIsAskedAndBehindItAreSubstitutes()
     {
-        var resolvers = ResolvConf.Read("/etc/resolv.conf", [], path => path switch
+        var resolvers = ResolvConfReader.Read("/etc/resolv.conf", [], path => path switch
         {
             "/etc/resolv.conf" => "nameserver 127.0.0.53\n",
             "/run/systemd/resolve/resolv.conf" => "nameserver 192.0.2.5\n",
@@ -71,14 +72,14 @@ public sealed class ResolvConfTests
     [InlineData("search example\n")]
     public void AFileThatNamesNobodyMeansTheHostItself(string? text)
     {
-        Assert.Equal(["127.0.0.1:53"], ResolvConf.Read("f", [], path => path == "f" ? text : null).Servers.Select(s => s.ToString()));
-        Assert.Equal(HostResolvers.None, ResolvConf.Read("f", [IPAddress.Loopback], path => path == "f" ? text : null));
+        Assert.Equal(["127.0.0.1:53"], ResolvConfReader.Read("f", [], path => path == "f" ? text : null).Servers.Select(s => s.ToString()));
+        Assert.Equal(HostResolvers.None, ResolvConfReader.Read("f", [IPAddress.Loopback], path => path == "f" ? text : null));
     }
 
     [Fact]
     public void AFileThatNamesOnlyUsLeavesTheSubstitutes()
     {
-        var resolvers = ResolvConf.Read("f", [IPAddress.Parse("169.254.53.53")], path =>
+        var resolvers = ResolvConfReader.Read("f", [IPAddress.Parse("169.254.53.53")], path =>
             path == "f"
                 ? "nameserver 169.254.53.53\n"
                 : path.StartsWith("/run/systemd", StringComparison.Ordinal) ? "nameserver 169.254.53.53\nnameserver 192.0.2.5\n" : null);

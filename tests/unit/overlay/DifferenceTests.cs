@@ -67,7 +67,7 @@ public sealed class DifferenceTests
     [Fact]
     public void AddressesOfOtherLinksAndLinkLocalOnesStay()
     {
-        var table = new AddressTable();
+        var table = new LinkAddresses();
         table.Want(7, IPAddress.Parse("10.96.0.1"), 32);
         List<LinkAddress> actual =
         [

@@ -3,6 +3,7 @@ using System.Text;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 

@@ -13,7 +13,7 @@ internal static class DnsDecoder
         if (data.Length < Header.Size)
             return null;
         var reader = new MessageReader(data);
-        Span<byte> name = stackalloc byte[Limits.NameLength];
+        Span<byte> name = stackalloc byte[DnsLimits.NameLength];
         var questions = reader.Count(Header.QdCount);
         var nameText = "";
         var typeText = "";

@@ -1,4 +1,5 @@
 using System.IO.Compression;
+using OverlayNet.Tools.Api;
 
 namespace OverlayNet.Tools.Capture.Files;
 

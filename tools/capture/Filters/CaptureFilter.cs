@@ -73,10 +73,10 @@ internal sealed partial class CaptureFilter
     }
 
     /// <summary>For the kernel, for a packet that is not VXLAN.</summary>
-    public BpfProgram ForKernel(LinkType link) => _whole.ForKernel(link);
+    public ClassicFilter ForKernel(LinkType link) => _whole.ForKernel(link);
 
     /// <summary>For the kernel, for a VXLAN packet with its inner frame at this offset. In doubt it accepts.</summary>
-    public BpfProgram ForKernel(LinkType link, uint innerOffset) => _terms.Combine(term =>
+    public ClassicFilter ForKernel(LinkType link, uint innerOffset) => _terms.Combine(term =>
         term.ForKernel(LinkType.Ethernet, innerOffset).AcceptingShortPackets(innerOffset)
             .Or(term.ForKernel(link).AcceptingShortPackets(0)));
 

@@ -8,7 +8,7 @@ namespace OverlayNet.Tools.Capture.Filters;
 internal sealed partial class FilterExpression(string text)
 {
     private const int MacsBytes = 12, TagBytes = 4;
-    private readonly ConcurrentDictionary<(LinkType Link, bool IsOutgoing), BpfProgram?> _programs = [];
+    private readonly ConcurrentDictionary<(LinkType Link, bool IsOutgoing), ClassicFilter?> _programs = [];
     private readonly bool _hasVlan = VlanWord().IsMatch(text);
 
     public string Text => text;
@@ -28,21 +28,21 @@ internal sealed partial class FilterExpression(string text)
     }
 
     /// <summary>For the kernel, for a frame that starts this many bytes into the packet. In doubt it accepts.</summary>
-    public BpfProgram ForKernel(LinkType link, uint offset = 0)
+    public ClassicFilter ForKernel(LinkType link, uint offset = 0)
     {
-        return HasDirection ? BpfProgram.IsOutgoing.Choose(Shifted(true), Shifted(false)) : Shifted(false);
+        return HasDirection ? ClassicFilter.IsOutgoing.Choose(Shifted(true), Shifted(false)) : Shifted(false);
 
-        BpfProgram Shifted(bool isOutgoing) => Program(link, isOutgoing) is not { } program ? BpfProgram.Nothing
+        ClassicFilter Shifted(bool isOutgoing) => Program(link, isOutgoing) is not { } program ? ClassicFilter.Nothing
             : offset == 0 ? program
             : program.ShiftedBy(offset);
     }
 
     /// <returns>Null: it is invalid, or has no meaning for this link type.</returns>
-    public BpfProgram? Program(LinkType link, bool isOutgoing = false) =>
+    public ClassicFilter? Program(LinkType link, bool isOutgoing = false) =>
         _programs.GetOrAdd((link, isOutgoing && HasDirection), static (key, self) => self.Compile(key.Link, key.IsOutgoing, out _), this);
 
     // libpcap leaves the direction to the kernel, so here it is replaced with a length test that is always true or false.
-    public BpfProgram? Compile(LinkType link, bool isOutgoing, out string problem) => BpfProgram.Compile(
+    public ClassicFilter? Compile(LinkType link, bool isOutgoing, out string problem) => ClassicFilter.Compile(
         HasDirection ? Direction().Replace(text, word => word.Value == "outbound" == isOutgoing ? "greater 1" : "less 0") : text,
         link, out problem);
 

@@ -25,7 +25,7 @@ internal sealed partial class FilterTerms
     public bool Evaluate(ulong results) => Evaluate(_root, results);
 
     /// <param name="programOf">Gets each term, with its <c>not</c>. If it accepts in doubt, so does the result.</param>
-    public BpfProgram Combine(Func<FilterExpression, BpfProgram> programOf) => Combine(_root, programOf);
+    public ClassicFilter Combine(Func<FilterExpression, ClassicFilter> programOf) => Combine(_root, programOf);
 
     private static bool IsValid(FilterExpression term) => term.Program(LinkType.Ethernet) is not null;
 
@@ -58,7 +58,7 @@ internal sealed partial class FilterTerms
     [GeneratedRegex(@"\b(vlan|mpls|pppoes|geneve|vxlan)\b")]
     private static partial Regex MovesOffsets();
 
-    private BpfProgram Combine(Node node, Func<FilterExpression, BpfProgram> programOf)
+    private ClassicFilter Combine(Node node, Func<FilterExpression, ClassicFilter> programOf)
     {
         if (node is Term term)
             return programOf(term.IsNegated ? new FilterExpression($"not ({_terms[term.Index].Text})") : _terms[term.Index]);

@@ -25,8 +25,8 @@ internal sealed class FixedCapture(int snapLength) : IDisposable
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var place = $"{point.Interface} in {point.Netns}";
         var link = new RouteLinks(socket).Get(point.Interface) ?? throw Tap.Failure(place, "there is no such interface");
-        var filter = BpfProgram.IsEthernet
-            .Choose(BpfProgram.Compile(point.Filter, LinkType.Ethernet), BpfProgram.Compile(point.Filter, LinkType.Raw));
+        var filter = ClassicFilter.IsEthernet
+            .Choose(ClassicFilter.Compile(point.Filter, LinkType.Ethernet), ClassicFilter.Compile(point.Filter, LinkType.Raw));
         try
         {
             _rings.Add((point.Name, netns.Run(() => new PacketRing(RingBytes, snapLength, link.Index, filter.Keeping(snapLength)))));

@@ -58,7 +58,7 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
             : string.Join(" or ", pick.ExcludedPorts.Select(port => $"tcp port {Text.Number(port)}"));
         _taps = new LiveTaps(new KernelFilters(pick.Filter, options.VxlanPort, excluded),
             Math.Max(options.SnapLength, pick.Filter is null ? HeaderBytes : FilterBytes));
-        _selection = Selection.Of(options.Target, history.Latest, options.NodeId, new NodeAddresses(_taps, history).Contains);
+        _selection = Selection.Of(options.Target, history.Latest, options.NodeId, new SecondaryAddresses(_taps, history).Contains);
         var view = history.Latest;
         _current = (view, _selection.ScopeIn(view));
         _points = new LivePoints(options.NodeName is { } node ? $"{node}:" : "", new CaptureInterface(_origin, "", LinkType.Ethernet)

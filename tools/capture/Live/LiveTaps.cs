@@ -13,7 +13,7 @@ internal sealed class LiveTaps(KernelFilters filters, int snapLength) : IDisposa
     // The kernel compares each packet's link with all of them.
     private const int MaxFilteredLinks = 250;
     private readonly Dictionary<TapKind, Tap> _taps = [];
-    private readonly Dictionary<TapKind, (CaptureScope Scope, BpfProgram Program)> _programs = [];
+    private readonly Dictionary<TapKind, (CaptureScope Scope, ClassicFilter Program)> _programs = [];
 
     public IReadOnlyCollection<Tap> Open => _taps.Values;
 
@@ -63,7 +63,7 @@ internal sealed class LiveTaps(KernelFilters filters, int snapLength) : IDisposa
         var unwanted = tap.Present.Where(isUnwanted).Take(MaxFilteredLinks).ToHashSet();
         foreach (var link in tap.Links.Values)
             link.IsFilteredOut = unwanted.Contains(link);
-        var onWantedLink = BpfProgram.IsOnLink(unwanted.Select(link => link.Link.Index).Order()).Not();
+        var onWantedLink = ClassicFilter.IsOnLink(unwanted.Select(link => link.Link.Index).Order()).Not();
         // The test that rejects most packets comes first.
         tap.SetFilter(tap.Kind == TapKind.Host ? ProgramOf(tap.Kind, scope).And(onWantedLink)
             : onWantedLink.And(ProgramOf(tap.Kind, scope)));
@@ -104,7 +104,7 @@ internal sealed class LiveTaps(KernelFilters filters, int snapLength) : IDisposa
         }
     }
 
-    private BpfProgram ProgramOf(TapKind kind, CaptureScope scope)
+    private ClassicFilter ProgramOf(TapKind kind, CaptureScope scope)
     {
         if (!_programs.TryGetValue(kind, out var known) || !ReferenceEquals(known.Scope, scope))
             _programs[kind] = known = (scope, kind switch

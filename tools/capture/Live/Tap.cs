@@ -50,7 +50,7 @@ internal sealed class Tap : IDisposable
     private SocketFilterInstruction[] _filter = [];
 
     /// <exception cref="KernelException">No permission, or the namespace is being removed.</exception>
-    public Tap(TapKind kind, NetworkNamespace netns, BpfProgram filter, int snapLength)
+    public Tap(TapKind kind, NetworkNamespace netns, ClassicFilter filter, int snapLength)
     {
         (Kind, Identity, _snapLength) = (kind, netns.Identity, snapLength);
         _socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
@@ -120,7 +120,7 @@ internal sealed class Tap : IDisposable
     }
 
     /// <summary>Accepts everything instead of a program that the kernel refuses, for example as too long.</summary>
-    public void SetFilter(BpfProgram filter)
+    public void SetFilter(ClassicFilter filter)
     {
         var program = filter.Keeping(_snapLength);
         if (program.AsSpan().SequenceEqual(_filter))
@@ -132,7 +132,7 @@ internal sealed class Tap : IDisposable
         }
         catch (KernelException)
         {
-            Ring.SetFilter(BpfProgram.Everything.Keeping(_snapLength));
+            Ring.SetFilter(ClassicFilter.Everything.Keeping(_snapLength));
         }
     }
 

@@ -55,8 +55,8 @@ internal static class CaptureCommand
         count.Aliases.Add("-c");
         var duration = new DurationOption("--duration", new("100ms", "1d"),
             "Stop after this long. Default: run until interrupted (at most one hour on remote nodes).");
-        var snap = Inputs.Number("--snap", MinSnap, BpfProgram.MaxSnapLength,
-            $"Maximum number of bytes to capture from each packet (snapshot length). Default: {BpfProgram.MaxSnapLength}.", "BYTES");
+        var snap = Inputs.Number("--snap", MinSnap, ClassicFilter.MaxSnapLength,
+            $"Maximum number of bytes to capture from each packet (snapshot length). Default: {ClassicFilter.MaxSnapLength}.", "BYTES");
         var size = Inputs.Number("--file-size", 1, 1_000_000,
             "With --write, start a new file after this many megabytes. Default: a single file.", "MB");
         var files = Inputs.Number("--files", 2, 1000,
@@ -105,7 +105,7 @@ internal static class CaptureCommand
                 Write = FileOf(parsed.GetValue(write)),
                 MaxPackets = parsed.GetValue(count),
                 Duration = duration.ValueIn(parsed),
-                SnapLength = parsed.GetValue(snap) ?? BpfProgram.MaxSnapLength,
+                SnapLength = parsed.GetValue(snap) ?? ClassicFilter.MaxSnapLength,
                 FileBytes = parsed.GetValue(size) * 1_000_000L,
                 Files = parsed.GetValue(files),
                 Lines = !parsed.GetValue(quiet),

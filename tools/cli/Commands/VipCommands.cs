@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
+using OverlayNet.Kernel.Loops;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;

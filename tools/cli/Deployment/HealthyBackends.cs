@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
+using OverlayNet.Kernel.Loops;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 

@@ -6,6 +6,7 @@ using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Api;

@@ -59,10 +59,10 @@ internal static class AddressChecks
 
     private static IEnumerable<Diagnosed> Files(RegistrySnapshot snapshot, Endpoint endpoint, Network network)
     {
-        Stranger Ask(IPAddress server)
+        ForeignServer Ask(IPAddress server)
         {
             using var netns = NamespaceReading.Open(endpoint.Netns);
-            return DnsProbe.AskStranger(netns, server, snapshot.ClusterDomain);
+            return DnsProbe.AskForeignServer(netns, server, snapshot.ClusterDomain);
         }
         return [.. Resolver(endpoint, network, ContainerFiles.ResolvConf(endpoint), Ask),
             .. Hosts(endpoint, snapshot, ContainerFiles.Hosts(endpoint))];
@@ -95,7 +95,8 @@ internal static class AddressChecks
 
     /// <param name="resolvConf">Null: not known.</param>
     /// <param name="ask">Asks a name server that is not ours for the cluster's names.</param>
-    public static IEnumerable<Diagnosed> Resolver(Endpoint endpoint, Network network, string? resolvConf, Func<IPAddress, Stranger> ask)
+    public static IEnumerable<Diagnosed> Resolver(Endpoint endpoint, Network network, string? resolvConf, Func<IPAddress,
+        ForeignServer> ask)
     {
         var ours = NodeResolver.AddressesIn(network);
         if (TraceWalk.Resolver(endpoint.Name, resolvConf, ours, ask) is not { Ok: false } hop)

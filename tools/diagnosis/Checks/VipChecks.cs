@@ -27,7 +27,7 @@ internal static class VipChecks
             [.. input.Node.Snapshot.Vips.Select(vip => input.Node.Self is { } self ? vip with { Interface = vip.InterfaceOn(self) } : vip)];
         var heard = Listen(input, vips);
         return [.. vips.SelectMany(vip => Addresses(vip, input)), .. Alarms(input.Vips), .. Fallbacks(input.Vips),
-            .. Strangers(vips, input.Node.Snapshot, input.Host, heard), .. Reported(input.Vips)];
+            .. ForeignRouters(vips, input.Node.Snapshot, input.Host, heard), .. Reported(input.Vips)];
     }
 
     /// <summary>What any node can tell: no holder, failing takeover programs, split brain, and single points of failure.</summary>
@@ -102,7 +102,7 @@ internal static class VipChecks
             "fix the reported cause; until then, drain this node before reloading its firewall")));
 
     /// <summary>Routers that are none of the cluster's and use a VRID of ours.</summary>
-    public static IEnumerable<Diagnosed> Strangers(IReadOnlyList<FloatingVip> vips, RegistrySnapshot snapshot, NamespaceReading host,
+    public static IEnumerable<Diagnosed> ForeignRouters(IReadOnlyList<FloatingVip> vips, RegistrySnapshot snapshot, NamespaceReading host,
         IEnumerable<(string Interface, DecodedPacket Packet)> heard)
     {
         var said = new HashSet<(string, IPAddress)>();

@@ -67,8 +67,8 @@ internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
         // A match on a header that the packet lacks fails, even if it is negated.
         if (LacksHeader(left))
             return false;
-        if (TcpFlags.Of(left, isFirst: packet.State == "new") is { } flags)
-            return TcpFlags.Compare(flags, op, right);
+        if (TcpFlagMatch.Of(left, isFirst: packet.State == "new") is { } flags)
+            return TcpFlagMatch.Compare(flags, op, right);
         return op switch
         {
             "==" or "in" => Holds(rule, left, right),

@@ -19,7 +19,7 @@ internal sealed record ContainerResolver(string File, string Content, uint User,
     private const int MaxFileBytes = 64 * 1024, MaxSearchDomains = 32;
 
     public IReadOnlyList<IPAddress> Servers =>
-        [.. ResolvConf.Parse(Content).Servers.Take(ResolvConf.MaxServers).Select(one => one.Address)];
+        [.. ResolvConfReader.Parse(Content).Servers.Take(ResolvConfReader.MaxServers).Select(one => one.Address)];
 
     /// <param name="processes">From <see cref="ProcessTable.ByNamespace"/>.</param>
     /// <returns>Null: the container has no resolv.conf of its own, or has ended.</returns>
@@ -45,15 +45,15 @@ internal sealed record ContainerResolver(string File, string Content, uint User,
     /// <summary>The names to ask for, in the order of resolv.conf(5). Pure.</summary>
     public IEnumerable<string> Candidates(string name)
     {
-        var searched = ResolvConf.SearchDomains(Content).Take(MaxSearchDomains).Select(domain => $"{name}.{domain}");
+        var searched = ResolvConfReader.SearchDomains(Content).Take(MaxSearchDomains).Select(domain => $"{name}.{domain}");
         return name.EndsWith('.') ? [name[..^1]]
-            : name.Count(letter => letter == '.') >= ResolvConf.Ndots(Content) ? searched.Prepend(name) : searched.Append(name);
+            : name.Count(letter => letter == '.') >= ResolvConfReader.Ndots(Content) ? searched.Prepend(name) : searched.Append(name);
     }
 
     /// <returns>The first answer with an address, or the first name that no server answers; null: there are no servers.</returns>
     public ContainerLookup? Resolve(NetworkNamespace netns, string name, ushort type)
     {
-        var (servers, tcp) = (Servers, ResolvConf.Parse(Content).UseTcp);
+        var (servers, tcp) = (Servers, ResolvConfReader.Parse(Content).UseTcp);
         ContainerLookup? last = null;
         foreach (var candidate in Candidates(name).Where(DnsProbe.IsName))
         {

@@ -23,7 +23,7 @@ internal sealed record DnsProbeResult(DnsMessage? Message, TimeSpan Took, string
 }
 
 /// <summary>How a name server that is not ours treats the cluster's names.</summary>
-internal enum Stranger
+internal enum ForeignServer
 {
     /// <summary>It has them, or asks one that has.</summary>
     Knows,
@@ -87,12 +87,12 @@ internal static class DnsProbe
     }
 
     /// <summary>What clients get from a name server that is not ours for the cluster's own domain.</summary>
-    public static Stranger AskStranger(NetworkNamespace netns, IPAddress server, string clusterDomain) =>
+    public static ForeignServer AskForeignServer(NetworkNamespace netns, IPAddress server, string clusterDomain) =>
         Ask(netns, null, server, clusterDomain, Ns, TimeSpan.FromSeconds(1)).Message?.Rcode switch
         {
-            "NOERROR" => Stranger.Knows,
-            "REFUSED" or "SERVFAIL" or "NOTIMP" => Stranger.Passes,
-            _ => Stranger.Misleads,
+            "NOERROR" => ForeignServer.Knows,
+            "REFUSED" or "SERVFAIL" or "NOTIMP" => ForeignServer.Passes,
+            _ => ForeignServer.Misleads,
         };
 
     /// <summary>Repeats a query that got no answer, as clients do: a busy machine may lose one, and a daemon may be restarting.</summary>
@@ -102,7 +102,7 @@ internal static class DnsProbe
     public static bool IsName(string name)
     {
         var length = 0;
-        return DnsName.TryAppend(name.AsSpan(), stackalloc byte[Limits.NameLength], ref length);
+        return DnsName.TryAppend(name.AsSpan(), stackalloc byte[DnsLimits.NameLength], ref length);
     }
 
     /// <summary>Over TCP, the length and the message may arrive in several segments.</summary>
@@ -122,7 +122,7 @@ internal static class DnsProbe
 
     private static byte[] Query(string name, ushort type, out ushort id)
     {
-        Span<byte> wire = stackalloc byte[Limits.NameLength];
+        Span<byte> wire = stackalloc byte[DnsLimits.NameLength];
         var length = 0;
         if (name != "." && !DnsName.TryAppend(name.AsSpan(), wire, ref length))
             throw new FormatException($"'{name}' is not a valid DNS name");

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
-using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Diagnosis.Probing;
@@ -55,7 +54,7 @@ internal static class TraceWalk
     /// <param name="resolvers">Addresses this node's resolver has in the network.</param>
     /// <param name="ask">Asks another name server for the cluster's names.</param>
     public static TraceHop? Resolver(string from, string? resolvConf, IReadOnlyCollection<IPAddress> resolvers,
-        Func<IPAddress, Stranger> ask)
+        Func<IPAddress, ForeignServer> ask)
     {
         if (resolvConf is null)
             return null;
@@ -63,10 +62,10 @@ internal static class TraceWalk
         var servers = lines.Where(words => words is ["nameserver", _, ..]).Select(words => words[1]).ToList();
         var asked = servers.Distinct().ToDictionary(server => server,
             server => !IPAddress.TryParse(server, out var address)
-                ? Stranger.Misleads
-                : resolvers.Contains(address) ? Stranger.Knows : ask(address));
-        var others = asked.Where(server => server.Value == Stranger.Misleads).Select(server => server.Key).ToList();
-        var isKnown = asked.ContainsValue(Stranger.Knows);
+                ? ForeignServer.Misleads
+                : resolvers.Contains(address) ? ForeignServer.Knows : ask(address));
+        var others = asked.Where(server => server.Value == ForeignServer.Misleads).Select(server => server.Key).ToList();
+        var isKnown = asked.ContainsValue(ForeignServer.Knows);
         if (isKnown && others.Count > 0)
         {
             var stranger = string.Join(", ", others);

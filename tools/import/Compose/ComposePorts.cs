@@ -54,10 +54,10 @@ internal static partial class ComposePorts
     {
         address = address is ['[', .. var inner, ']'] ? inner : address;
         protocol = protocol.Length == 0 ? "tcp" : protocol.ToLowerInvariant();
-        var outside = PortRange.Parse(published);
+        var outside = SourcePortRange.Parse(published);
         // The runtime's parser also takes "80" for an address.
         var isAddress = IPAddress.TryParse(address, out var parsed) && (address.Contains(':') || parsed.ToString() == address);
-        return PortRange.Parse(target) is { } inside && protocol is "tcp" or "udp" or "sctp" && (address.Length == 0 || isAddress)
+        return SourcePortRange.Parse(target) is { } inside && protocol is "tcp" or "udp" or "sctp" && (address.Length == 0 || isAddress)
             && (outside is { } range ? inside.Count == 1 || inside.Count == range.Count : published is "" or "0")
             ? new SourcePort(place, parsed?.ToString(), outside, inside, protocol)
             : null;

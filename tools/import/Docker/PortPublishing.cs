@@ -24,9 +24,9 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
 
     private readonly RangeIndex<(Service Service, ServicePort Port)> _foreign = new(
         from service in foreign from port in service.Ports where port.Published != 0 select (service, port),
-        one => [new PortRange(one.Port.Published, one.Port.Published + one.Port.Count - 1).Numbers]);
+        one => [new SourcePortRange(one.Port.Published, one.Port.Published + one.Port.Count - 1).Numbers]);
 
-    private readonly ILookup<(SourceService, PortRange?, string), string> _wildcards = (
+    private readonly ILookup<(SourceService, SourcePortRange?, string), string> _wildcards = (
         from service in services
         from port in service.Ports
         where port.IsOnAllAddresses

@@ -7,7 +7,7 @@ namespace OverlayNet.Tools.Import.Docker;
 /// <summary>A port or range that Docker publishes.</summary>
 /// <param name="Address">The host's address; null: all.</param>
 /// <param name="Published">Null: Docker chooses a free port.</param>
-internal sealed record SourcePort(Place Place, string? Address, PortRange? Published, PortRange Target, string Protocol)
+internal sealed record SourcePort(Place Place, string? Address, SourcePortRange? Published, SourcePortRange Target, string Protocol)
 {
     /// <summary>It is open only on hosts that run a container of the service.</summary>
     public bool IsHostMode { get; init; }
@@ -26,16 +26,16 @@ internal sealed record SourcePort(Place Place, string? Address, PortRange? Publi
         : $"{(Address.Contains(':', StringComparison.Ordinal) ? $"[{Address}]" : Address)}:{Published}:{TargetSpec}";
 }
 
-internal readonly record struct PortRange(int First, int Last)
+internal readonly record struct SourcePortRange(int First, int Last)
 {
     public int Count => Last - First + 1;
 
     public (UInt128 First, UInt128 Last) Numbers => ((uint)First, (uint)Last);
 
     /// <returns>Null: neither <c>PORT</c> nor <c>FIRST-LAST</c>.</returns>
-    public static PortRange? Parse(string? text) =>
+    public static SourcePortRange? Parse(string? text) =>
         text?.Split('-') is { Length: <= 2 } ends && PortSyntax.Number(ends[0]) is { } first && PortSyntax.Number(ends[^1]) is { } last
-        && first <= last ? new PortRange(first, last) : null;
+        && first <= last ? new SourcePortRange(first, last) : null;
 
     public bool Contains(int port) => First <= port && port <= Last;
 

@@ -161,8 +161,8 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
     private SourcePort? Port(MapNode port)
     {
         var (published, target) = (port.Text("PublishedPort") ?? "0", port.Text("TargetPort"));
-        if (PortRange.Parse(target) is { Count: 1 } inside && (published == "0" || PortRange.Parse(published) is not null))
-            return new SourcePort(port.Place, null, PortRange.Parse(published), inside,
+        if (SourcePortRange.Parse(target) is { Count: 1 } inside && (published == "0" || SourcePortRange.Parse(published) is not null))
+            return new SourcePort(port.Place, null, SourcePortRange.Parse(published), inside,
                 Given(port, "Protocol")?.ToLowerInvariant() ?? "tcp")
             {
                 IsHostMode = port.Text("PublishMode")?.ToLowerInvariant() == "host",

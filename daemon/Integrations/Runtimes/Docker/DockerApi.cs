@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text.RegularExpressions;
 using OverlayNet.Daemon.Runtimes.Docker;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Runtimes.Podman;
 

@@ -132,7 +132,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
 
     private FloatingVip PlanChange(Draft draft, FloatingVip before, FloatingVip after)
     {
-        VipChange.RequireEverybody(draft.Snapshot, before, after, IsUnreachable);
+        VipMemberChanges.RequireEverybody(draft.Snapshot, before, after, IsUnreachable);
         if (!before.Addresses.SequenceEqual(after.Addresses))
             ClaimVrid(draft, after);
         after = VipAddressClaims.ChangeAddresses(draft, before, after);

@@ -93,17 +93,17 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     }
 
     /// <summary>The heartbeats that come to this manager.</summary>
-    public IReadOnlyList<NodeBeat> OwnBeats() => liveness.Own();
+    public IReadOnlyList<NodeBeat> OwnHeartbeats() => liveness.Own();
 
     /// <summary>What each node last said of the CAs it trusts, by name.</summary>
     internal IEnumerable<(string Name, NodeTrust? Said)> NodeTrusts() => core.Current.Nodes.Values.Select(node =>
-        (node.Name, liveness.Last(node.Id) is { } beat ? new NodeTrust(beat.Trust, beat.Issuer) : (NodeTrust?)null));
+        (node.Name, liveness.Last(node.Id) is { } heartbeat ? new NodeTrust(heartbeat.Trust, heartbeat.Issuer) : (NodeTrust?)null));
 
     /// <summary>Takes what another manager has heard.</summary>
-    public void HeardElsewhere(IEnumerable<NodeBeat> beats)
+    public void HeardElsewhere(IEnumerable<NodeBeat> heartbeats)
     {
-        foreach (var beat in beats)
-            liveness.HeardElsewhere(beat);
+        foreach (var heartbeat in heartbeats)
+            liveness.HeardElsewhere(heartbeat);
     }
 
     /// <summary>Says that a node whose heartbeat is missing has been confirmed dead by others.</summary>
@@ -168,8 +168,8 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     {
         var revision = core.Replica.ChangedAt(Kinds.Network.Key(network.Id));
         return [.. core.Current.DataNodes
-            .Where(node => liveness.Last(node.Id) is not { } beat || beat.AppliedRevision < revision
-                || beat.FailingNetworks?.Contains(network.Id) == true)
+            .Where(node => liveness.Last(node.Id) is not { } heartbeat || heartbeat.AppliedRevision < revision
+                || heartbeat.FailingNetworks?.Contains(network.Id) == true)
             .Select(node => node.Name).Order(StringComparer.Ordinal)];
     }
 

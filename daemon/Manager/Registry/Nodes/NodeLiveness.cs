@@ -18,15 +18,15 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
 {
     // While many nodes reconnect, the others get up to this many timeouts.
     private const int MaxTimeoutsInWave = 10;
-    private readonly ConcurrentDictionary<string, Beat> _beats = new();
+    private readonly ConcurrentDictionary<string, LastHeartbeat> _heartbeats = new();
     private readonly ConcurrentDictionary<TimeSpan, ReconnectWave> _waves = new(concurrencyLevel: 1, capacity: 2);
-    private readonly ConcurrentDictionary<string, TaskCompletionSource> _nextBeats = new();
+    private readonly ConcurrentDictionary<string, TaskCompletionSource> _nextHeartbeats = new();
     private long _listeningSince = time.GetTimestamp();
     private long _lastLook = time.GetTimestamp();
 
     /// <param name="Direct">Sent to this manager, not told by another.</param>
     /// <param name="SkewMs">How far the node's clock is ahead of this manager's; null: not known.</param>
-    internal sealed record Beat(long At, long AppliedRevision, double LatenessMs, string Trust, string Issuer, bool Direct = true,
+    internal sealed record LastHeartbeat(long At, long AppliedRevision, double LatenessMs, string Trust, string Issuer, bool Direct = true,
         double? SkewMs = null, IReadOnlyList<string>? FailingNetworks = null, NodeObservations? Observations = null);
 
     /// <summary>Who else says that they are a node.</summary>
@@ -40,7 +40,8 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     public void Heard(HeartbeatRequest heartbeat)
     {
         CountReturn(Silence(heartbeat.NodeId));
-        _beats[heartbeat.NodeId] = new Beat(time.GetTimestamp(), heartbeat.AppliedRevision, heartbeat.LatenessMs, heartbeat.Trust,
+        _heartbeats[heartbeat.NodeId] =
+            new LastHeartbeat(time.GetTimestamp(), heartbeat.AppliedRevision, heartbeat.LatenessMs, heartbeat.Trust,
             heartbeat.Issuer,
             SkewMs: heartbeat.UnixMs > 0 ? SkewOf(heartbeat) : null,
             FailingNetworks: heartbeat.FailingNetworks, Observations: heartbeat.Observations);
@@ -52,67 +53,67 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     {
         const int maxDelayMs = 10_000, stepMs = 100;
         var sample = heartbeat.UnixMs - time.GetUtcNow().ToUnixTimeMilliseconds();
-        return _beats.GetValueOrDefault(heartbeat.NodeId)?.SkewMs is { } before && before - sample < maxDelayMs
+        return _heartbeats.GetValueOrDefault(heartbeat.NodeId)?.SkewMs is { } before && before - sample < maxDelayMs
             ? Math.Max(sample, Math.Min(before, 0) - stepMs)
             : sample;
     }
 
     /// <summary>Takes what another manager has heard, unless something newer is known.</summary>
-    public void HeardElsewhere(NodeBeat beat)
+    public void HeardElsewhere(NodeBeat heartbeat)
     {
-        var at = time.GetTimestamp() - (long)(beat.AgeMs / 1000 * time.TimestampFrequency);
-        var told = new Beat(at, beat.AppliedRevision, beat.LatenessMs, beat.Trust, beat.Issuer, Direct: false,
-            FailingNetworks: beat.FailingNetworks, Observations: beat.Observations);
-        CountReturn(Silence(beat.NodeId) - time.GetElapsedTime(at));
-        var applied = Last(beat.NodeId)?.AppliedRevision;
+        var at = time.GetTimestamp() - (long)(heartbeat.AgeMs / 1000 * time.TimestampFrequency);
+        var told = new LastHeartbeat(at, heartbeat.AppliedRevision, heartbeat.LatenessMs, heartbeat.Trust, heartbeat.Issuer, Direct: false,
+            FailingNetworks: heartbeat.FailingNetworks, Observations: heartbeat.Observations);
+        CountReturn(Silence(heartbeat.NodeId) - time.GetElapsedTime(at));
+        var applied = Last(heartbeat.NodeId)?.AppliedRevision;
         // Waiters ask the other managers again when they wake up, so an answer without progress must not wake them.
-        if (_beats.AddOrUpdate(beat.NodeId, told, (_, known) => known.At >= at ? known : told).AppliedRevision != applied)
-            WakeWaiters(beat.NodeId);
+        if (_heartbeats.AddOrUpdate(heartbeat.NodeId, told, (_, known) => known.At >= at ? known : told).AppliedRevision != applied)
+            WakeWaiters(heartbeat.NodeId);
     }
 
     /// <summary>What other managers have to know: the heartbeats that come here.</summary>
     public List<NodeBeat> Own()
     {
-        var beats = new List<NodeBeat>();
-        foreach (var (id, beat) in _beats)
+        var heartbeats = new List<NodeBeat>();
+        foreach (var (id, heartbeat) in _heartbeats)
         {
-            var age = time.GetElapsedTime(beat.At);
-            if (beat.Direct && age < timeout * 2)
-                beats.Add(new NodeBeat
+            var age = time.GetElapsedTime(heartbeat.At);
+            if (heartbeat.Direct && age < timeout * 2)
+                heartbeats.Add(new NodeBeat
                 {
                     NodeId = id,
                     AgeMs = age.TotalMilliseconds,
-                    AppliedRevision = beat.AppliedRevision,
-                    LatenessMs = beat.LatenessMs,
-                    Trust = beat.Trust,
-                    Issuer = beat.Issuer,
-                    FailingNetworks = beat.FailingNetworks,
-                    Observations = beat.Observations,
+                    AppliedRevision = heartbeat.AppliedRevision,
+                    LatenessMs = heartbeat.LatenessMs,
+                    Trust = heartbeat.Trust,
+                    Issuer = heartbeat.Issuer,
+                    FailingNetworks = heartbeat.FailingNetworks,
+                    Observations = heartbeat.Observations,
                 });
         }
-        return beats;
+        return heartbeats;
     }
 
-    internal Beat? Last(string nodeId) => _beats.GetValueOrDefault(nodeId);
+    internal LastHeartbeat? Last(string nodeId) => _heartbeats.GetValueOrDefault(nodeId);
 
     /// <summary>A node that this manager has not heard since its own start counts as heard then, unless it is known to be down.</summary>
     internal NodeProgress Progress(Node node)
     {
         // Before the heartbeat is read, so that one arriving in between is not missed.
-        var next = _nextBeats.GetOrAdd(node.Id, _ => new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
-        return Last(node.Id) is { } beat
-            ? new NodeProgress(node, beat.AppliedRevision, time.GetElapsedTime(beat.At), beat.Direct, next)
+        var next = _nextHeartbeats.GetOrAdd(node.Id, _ => new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        return Last(node.Id) is { } heartbeat
+            ? new NodeProgress(node, heartbeat.AppliedRevision, time.GetElapsedTime(heartbeat.At), heartbeat.Direct, next)
             : new NodeProgress(node, 0, node.State == NodeState.Ready ? Silence(node.Id) : TimeSpan.MaxValue, Direct: false, next);
     }
 
-    public TimeSpan? SinceHeard(string nodeId) => Last(nodeId) is { } beat ? time.GetElapsedTime(beat.At) : null;
+    public TimeSpan? SinceHeard(string nodeId) => Last(nodeId) is { } heartbeat ? time.GetElapsedTime(heartbeat.At) : null;
 
     /// <summary>How long a node has been silent while this manager listened.</summary>
     public TimeSpan Silence(string nodeId) => time.GetElapsedTime(Math.Max(Last(nodeId)?.At ?? 0, Volatile.Read(ref _listeningSince)));
 
     public void Forget(string nodeId)
     {
-        _beats.TryRemove(nodeId, out _);
+        _heartbeats.TryRemove(nodeId, out _);
         WakeWaiters(nodeId);
     }
 
@@ -157,7 +158,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
 
     private void WakeWaiters(string nodeId)
     {
-        if (_nextBeats.TryRemove(nodeId, out var next))
+        if (_nextHeartbeats.TryRemove(nodeId, out var next))
             next.SetResult();
     }
 }

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Telemetry;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Registry;
 

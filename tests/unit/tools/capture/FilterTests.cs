@@ -98,7 +98,7 @@ public sealed class FilterTests
     [Fact]
     public void Programs_combine_like_booleans()
     {
-        var (tcp, udp) = (BpfProgram.Compile("tcp", LinkType.Ethernet), BpfProgram.Compile("udp", LinkType.Ethernet));
+        var (tcp, udp) = (ClassicFilter.Compile("tcp", LinkType.Ethernet), ClassicFilter.Compile("udp", LinkType.Ethernet));
         foreach (var (one, a) in new[] { (tcp, true), (udp, false) })
         {
             foreach (var (other, b) in new[] { (tcp, true), (udp, false) })
@@ -115,7 +115,8 @@ public sealed class FilterTests
     public void An_address_is_compared_whole(string destination, bool isListed)
     {
         var frame = Frames.Tcp("fd00::1", destination, 1, 2, Traffic.Syn);
-        var listed = BpfProgram.AddressIn(38, AddressFamily.InterNetworkV6, "fd00::5 10.0.0.6 fd00::6".Split(' ').Select(IPAddress.Parse));
+        var listed =
+            ClassicFilter.AddressIn(38, AddressFamily.InterNetworkV6, "fd00::5 10.0.0.6 fd00::6".Split(' ').Select(IPAddress.Parse));
         Assert.Equal(isListed, listed.Accepts(frame, frame.Length));
     }
 

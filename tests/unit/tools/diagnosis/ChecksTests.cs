@@ -162,9 +162,9 @@ public sealed class ChecksTests
         // One that passes questions on to ours knows the names as well; of one that declines, the next is asked.
         var hop = TraceWalk.Resolver("client1", resolvConf, [IPAddress.Parse("10.10.0.1")], server => server.ToString() switch
         {
-            "198.51.100.7" => Stranger.Knows,
-            "198.51.100.8" => Stranger.Passes,
-            _ => Stranger.Misleads,
+            "198.51.100.7" => ForeignServer.Knows,
+            "198.51.100.8" => ForeignServer.Passes,
+            _ => ForeignServer.Misleads,
         })!;
         Assert.Equal(fine, hop.Ok);
         Assert.Contains(message, hop.Message, StringComparison.Ordinal);

@@ -8,7 +8,7 @@ using OverlayNet.Dns;
 using OverlayNet.Overlay;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers;
-using ApplyReport = OverlayNet.Overlay.ApplyReport;
+using OverlayReport = OverlayNet.Overlay.OverlayReport;
 using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
 
 namespace OverlayNet.UnitTests.Daemon.Apply;
@@ -134,20 +134,20 @@ public sealed class DataPlaneTests
 
     private sealed class FakeOverlay(Steps steps) : IOverlay
     {
-        private static readonly ApplyReport Nothing = new()
+        private static readonly OverlayReport Nothing = new()
         {
             Changes = [],
             Errors = [],
             Endpoints = new Dictionary<string, EndpointReport>(),
         };
 
-        public ApplyReport Apply(OverlayConfig config) => Reach(config, whole: true);
+        public OverlayReport Apply(OverlayConfig config) => Reach(config, whole: true);
 
-        public ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare) => Reach(after, whole: false);
+        public OverlayReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare) => Reach(after, whole: false);
 
-        public ApplyReport Plan(OverlayConfig config) => Nothing;
+        public OverlayReport Plan(OverlayConfig config) => Nothing;
 
-        private ApplyReport Reach(OverlayConfig config, bool whole)
+        private OverlayReport Reach(OverlayConfig config, bool whole)
         {
             if (steps.Failure is { } failure)
                 throw failure;

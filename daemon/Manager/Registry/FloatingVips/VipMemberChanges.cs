@@ -3,7 +3,7 @@ using OverlayNet.Contracts;
 namespace OverlayNet.Daemon.Registry;
 
 /// <summary>Changes of a floating VIP that every node has to learn of. Pure.</summary>
-internal static class VipChange
+internal static class VipMemberChanges
 {
     /// <summary>
     /// Refuses a change that an unreachable or older node would miss. In plain VRRP that node would become a second master; as the

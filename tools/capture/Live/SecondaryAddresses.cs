@@ -8,7 +8,7 @@ namespace OverlayNet.Tools.Capture.Live;
 /// The nodes' further addresses, on which their ports are published too. The registry has only one address of each node, but the host's
 /// neighbour table shows which others have the same MAC address.
 /// </summary>
-internal sealed class NodeAddresses(LiveTaps taps, ClusterHistory history)
+internal sealed class SecondaryAddresses(LiveTaps taps, ClusterHistory history)
 {
     // Shorter than the time for which packets are held, so that a connection's neighbour entry is known at its first packet.
     private const long MaxAgeNs = 100_000_000;

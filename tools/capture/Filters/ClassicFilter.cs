@@ -7,7 +7,7 @@ using OverlayNet.Tools.Capture.Decode;
 namespace OverlayNet.Tools.Capture.Filters;
 
 /// <summary>A classic BPF program that accepts or rejects a frame (linux/filter.h), and the ways to combine such programs.</summary>
-internal sealed unsafe class BpfProgram
+internal sealed unsafe class ClassicFilter
 {
     public const int MaxSnapLength = 262144;
 
@@ -24,26 +24,27 @@ internal sealed unsafe class BpfProgram
     private static readonly Lock CompilerLock = new();
     private readonly SocketFilterInstruction[] _code;
 
-    private BpfProgram(SocketFilterInstruction[] code) => _code = code;
+    private ClassicFilter(SocketFilterInstruction[] code) => _code = code;
 
-    public static BpfProgram Everything { get; } = new([Verdict(true)]);
+    public static ClassicFilter Everything { get; } = new([Verdict(true)]);
 
-    public static BpfProgram Nothing { get; } = new([Verdict(false)]);
+    public static ClassicFilter Nothing { get; } = new([Verdict(false)]);
 
     /// <summary>It asks the kernel about the frame, which <see cref="Accepts"/> cannot.</summary>
     public bool NeedsKernel => Array.Exists(_code, one => (one.Code & (ClassMask | ModeMask)) == Absolute && one.Value >= Ancillary);
 
     /// <summary>These four run only in the kernel.</summary>
-    public static BpfProgram IsOutgoing => WordIn(Ancillary + PacketType, [PacketOutgoing]);
+    public static ClassicFilter IsOutgoing => WordIn(Ancillary + PacketType, [PacketOutgoing]);
 
-    public static BpfProgram HasVlanTag => WordIn(Ancillary + VlanPresent, [0]).Not();
+    public static ClassicFilter HasVlanTag => WordIn(Ancillary + VlanPresent, [0]).Not();
 
-    public static BpfProgram IsEthernet => WordIn(Ancillary + HardwareType, [PacketRing.HardwareEthernet, PacketRing.HardwareLoopback]);
+    public static ClassicFilter IsEthernet => WordIn(Ancillary + HardwareType, [PacketRing.HardwareEthernet, PacketRing.HardwareLoopback]);
 
-    public static BpfProgram IsOnLink(IEnumerable<int> indexes) => WordIn(Ancillary + InterfaceIndex, indexes.Select(index => (uint)index));
+    public static ClassicFilter IsOnLink(IEnumerable<int> indexes) =>
+        WordIn(Ancillary + InterfaceIndex, indexes.Select(index => (uint)index));
 
     /// <summary>Whether the bytes at an offset are one of the addresses of that family.</summary>
-    public static BpfProgram AddressIn(uint offset, AddressFamily family, IEnumerable<IPAddress> addresses)
+    public static ClassicFilter AddressIn(uint offset, AddressFamily family, IEnumerable<IPAddress> addresses)
     {
         // For each address: compare word by word, the last one first because it differs most often. Any difference skips to the next
         // address.
@@ -62,7 +63,7 @@ internal sealed unsafe class BpfProgram
 
     /// <summary>Compiles an expression of pcap-filter(7).</summary>
     /// <returns>Null, with libpcap's reason: it is invalid, or has no meaning for this link type.</returns>
-    public static BpfProgram? Compile(string expression, LinkType link, out string problem)
+    public static ClassicFilter? Compile(string expression, LinkType link, out string problem)
     {
         lock (CompilerLock)
         {
@@ -86,19 +87,19 @@ internal sealed unsafe class BpfProgram
     }
 
     /// <summary>For an expression of this program's own, which is valid.</summary>
-    public static BpfProgram Compile(string expression, LinkType link) =>
+    public static ClassicFilter Compile(string expression, LinkType link) =>
         Compile(expression, link, out var problem) ?? throw new InvalidOperationException($"filter '{expression}': {problem}");
 
-    public BpfProgram And(BpfProgram next) => Continue(next, whenAccepted: true);
+    public ClassicFilter And(ClassicFilter next) => Continue(next, whenAccepted: true);
 
-    public BpfProgram Or(BpfProgram next) => Continue(next, whenAccepted: false);
+    public ClassicFilter Or(ClassicFilter next) => Continue(next, whenAccepted: false);
 
-    public BpfProgram Not() => new(Array.ConvertAll(_code, one => one.Code == Return ? Verdict(one.Value == 0) : one));
+    public ClassicFilter Not() => new(Array.ConvertAll(_code, one => one.Code == Return ? Verdict(one.Value == 0) : one));
 
-    public BpfProgram Choose(BpfProgram ifAccepted, BpfProgram otherwise) => And(ifAccepted).Or(Not().And(otherwise));
+    public ClassicFilter Choose(ClassicFilter ifAccepted, ClassicFilter otherwise) => And(ifAccepted).Or(Not().And(otherwise));
 
     /// <summary>The same test of a frame that starts this many bytes into the packet. A test of the length accepts everything.</summary>
-    public BpfProgram ShiftedBy(uint offset) =>
+    public ClassicFilter ShiftedBy(uint offset) =>
         Array.Exists(_code, one => (one.Code & ClassMask) is ClassLoad or ClassLoadIndex && (one.Code & ModeMask) == Length)
             ? Everything
             : new(Array.ConvertAll(_code, one => ReadsPacket(one) ? one with { Value = one.Value + offset } : one));
@@ -108,7 +109,7 @@ internal sealed unsafe class BpfProgram
     /// beyond the headers accepts packets that may be too short for it.
     /// </summary>
     /// <param name="offset">Where the frame starts that it tests.</param>
-    public BpfProgram AcceptingShortPackets(uint offset)
+    public ClassicFilter AcceptingShortPackets(uint offset)
     {
         const uint udpHeaderEnd = 22, ip6UdpHeaderEnd = 62, maxHeaderLengths = 124;
         var reads = Array.FindAll(_code, ReadsPacket);
@@ -140,7 +141,7 @@ internal sealed unsafe class BpfProgram
     private static bool ReadsPacket(SocketFilterInstruction one) => one.Code == LoadHeaderLength
         || ((one.Code & ClassMask) == ClassLoad && (one.Code & ModeMask) is Absolute or Indexed && one.Value < Ancillary);
 
-    private static BpfProgram WordIn(uint offset, IEnumerable<uint> values) => new(
+    private static ClassicFilter WordIn(uint offset, IEnumerable<uint> values) => new(
     [
         new(LoadWord, 0, 0, offset),
         .. values.SelectMany(value => (SocketFilterInstruction[])[new(JumpEqual, 0, 1, value), Verdict(true)]),
@@ -148,7 +149,7 @@ internal sealed unsafe class BpfProgram
     ]);
 
     /// <summary>Replaces one kind of verdict with a jump to the next program. No other jump changes, because nothing is inserted.</summary>
-    private BpfProgram Continue(BpfProgram next, bool whenAccepted) => new(
+    private ClassicFilter Continue(ClassicFilter next, bool whenAccepted) => new(
     [
         .. _code.Select((one, at) => one.Code == Return && one.Value != 0 == whenAccepted
             ? new SocketFilterInstruction(JumpAlways, 0, 0, (uint)(_code.Length - at - 1))

@@ -20,7 +20,7 @@ internal sealed record HostResolvers(IReadOnlyList<IPEndPoint> Servers, IReadOnl
 }
 
 /// <summary>Reads resolv.conf(5).</summary>
-internal static class ResolvConf
+internal static class ResolvConfReader
 {
     /// <summary>glibc and musl ignore further <c>nameserver</c> lines (MAXNS).</summary>
     public const int MaxServers = 3;

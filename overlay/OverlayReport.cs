@@ -35,7 +35,7 @@ public sealed record OverlayError(string Network, string What, string Message)
 public sealed record EndpointReport(EndpointOutcome Outcome, string? Interface);
 
 /// <summary>What one Apply found different and did.</summary>
-public sealed record ApplyReport
+public sealed record OverlayReport
 {
     public required IReadOnlyList<OverlayChange> Changes { get; init; }
     public required IReadOnlyList<OverlayError> Errors { get; init; }

@@ -64,7 +64,8 @@ public sealed class ConsulAndSwarmImportTests
         """
         {"services": [
           {"Name": "api", "ID": "api-1", "Address": "192.0.2.31", "Port": 8080, "Tags": ["v1", "team=blue"],
-           "Checks": [{"HTTP": "http://192.0.2.31:8080/ready", "Header": {"X-A": ["1"]}, "Interval": "5s", "Timeout": "2s", "FailuresBeforeCritical": 2}]},
+           "Checks": [{"HTTP": "http://192.0.2.31:8080/ready", "Header": {"X-A": ["1"]}, "Interval": "5s", "Timeout": "2s",
+               "FailuresBeforeCritical": 2}]},
           {"name": "api", "address": "192.0.2.32", "port": 8080, "weights": {"passing": 3, "warning": 1}},
         ]}
         """));
@@ -101,14 +102,19 @@ public sealed class ConsulAndSwarmImportTests
         swarm.Read(JsonTree.Read("networks", """
             [{"Name": "bridge", "Id": "b", "Driver": "bridge", "IPAM": {"Config": []}},
              {"Name": "ingress", "Id": "i", "Driver": "overlay", "Ingress": true, "IPAM": {"Config": [{"Subnet": "10.0.0.0/24"}]}},
-             {"Name": "shop_app", "Id": "n1", "Driver": "overlay", "Internal": false, "Ingress": false, "IPAM": {"Config": [{"Subnet": "10.0.1.0/24", "Gateway": "10.0.1.1"}]},
-              "Options": {"com.docker.network.driver.overlay.vxlanid_list": "4097", "encrypted": ""}, "Labels": {"com.docker.stack.namespace": "shop", "a": "b"}}]
+             {"Name": "shop_app", "Id": "n1", "Driver": "overlay", "Internal": false, "Ingress": false,
+                 "IPAM": {"Config": [{"Subnet": "10.0.1.0/24", "Gateway": "10.0.1.1"}]},
+              "Options": {"com.docker.network.driver.overlay.vxlanid_list": "4097", "encrypted": ""},
+                  "Labels": {"com.docker.stack.namespace": "shop", "a": "b"}}]
             """, problems)[0]);
         swarm.Read(JsonTree.Read("services", """
-            [{"ID": "s1", "Spec": {"Name": "shop_web", "Labels": {"com.docker.stack.image": "nginx", "tier": "front"}, "Mode": {"Replicated": {"Replicas": 2}},
-              "TaskTemplate": {"ContainerSpec": {"Image": "nginx", "Healthcheck": {"Test": ["CMD-SHELL", "wget -q http://127.0.0.1:80/ || exit 1"], "Interval": 5000000000, "Retries": 2}},
+            [{"ID": "s1", "Spec": {"Name": "shop_web", "Labels": {"com.docker.stack.image": "nginx", "tier": "front"},
+                "Mode": {"Replicated": {"Replicas": 2}},
+              "TaskTemplate": {"ContainerSpec": {"Image": "nginx",
+                  "Healthcheck": {"Test": ["CMD-SHELL", "wget -q http://127.0.0.1:80/ || exit 1"], "Interval": 5000000000, "Retries": 2}},
                                "Networks": [{"Target": "n1", "Aliases": ["web"]}]},
-              "EndpointSpec": {"Mode": "vip", "Ports": [{"Protocol": "tcp", "TargetPort": 80, "PublishedPort": 8080, "PublishMode": "ingress"}]}}}]
+              "EndpointSpec": {"Mode": "vip",
+                  "Ports": [{"Protocol": "tcp", "TargetPort": 80, "PublishedPort": 8080, "PublishMode": "ingress"}]}}}]
             """, problems)[0]);
         Conversion.Run(swarm.Finish(null, isClusterKnown: false, forOverride: false), new ExistingCluster(null), import, problems);
 

@@ -12,7 +12,8 @@ public sealed class SeparateProjectsTests : ImportFixture
 
     private const string SwarmNetworks = """
         [{"Name": "proxy", "Id": "p", "Driver": "overlay", "IPAM": {}},
-         {"Name": "blog_back", "Id": "blog", "Driver": "overlay", "IPAM": {}, "Internal": true, "Labels": {"com.docker.stack.namespace": "blog"}},
+         {"Name": "blog_back", "Id": "blog", "Driver": "overlay", "IPAM": {}, "Internal": true,
+             "Labels": {"com.docker.stack.namespace": "blog"}},
          {"Name": "wiki_back", "Id": "wiki", "Driver": "overlay", "IPAM": {}, "Labels": {"com.docker.stack.namespace": "wiki"}}]
         """;
 
@@ -143,7 +144,8 @@ public sealed class SeparateProjectsTests : ImportFixture
     public async Task A_stack_on_an_internal_network_still_publishes_its_ports()
     {
         var services = Write("services.json", """
-            {"Spec": {"Name": "blog_web", "Labels": {"com.docker.stack.namespace": "blog"}, "TaskTemplate": {"Networks": [{"Target": "blog"}]},
+            {"Spec": {"Name": "blog_web", "Labels": {"com.docker.stack.namespace": "blog"},
+                "TaskTemplate": {"Networks": [{"Target": "blog"}]},
                       "EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": 8080}, {"TargetPort": 81}]}}}
             """);
 

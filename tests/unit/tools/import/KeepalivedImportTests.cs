@@ -2,7 +2,6 @@ using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Keepalived;
-using OverlayNet.UnitTests.Daemon;
 using OverlayNet.UnitTests.Tools.Files;
 
 namespace OverlayNet.UnitTests.Tools.Import;

@@ -3,7 +3,7 @@ using System.Text.Json;
 namespace OverlayNet.Tools.Diagnosis.Firewall;
 
 /// <summary>Evaluates matches on TCP flags. The first packet of a connection has SYN, and a later one ACK. Pure.</summary>
-internal static class TcpFlags
+internal static class TcpFlagMatch
 {
     private const int Syn = 2, Ack = 0x10, All = 0x3f;
     private static readonly string[] Names = ["fin", "syn", "rst", "psh", "ack", "urg", "ecn", "cwr"];

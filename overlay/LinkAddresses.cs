@@ -5,7 +5,7 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Overlay;
 
 /// <summary>The addresses that links of ours shall have.</summary>
-internal sealed class AddressTable
+internal sealed class LinkAddresses
 {
     private readonly Dictionary<(int Link, IPAddress Address), int> _wanted = [];
 

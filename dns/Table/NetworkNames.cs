@@ -10,7 +10,7 @@ namespace OverlayNet.Dns.Table;
 /// content, so that a name that moves from one object to another is never absent in between.
 /// One writer; readers only use <see cref="Table"/>.
 /// </summary>
-internal sealed class NetworkView
+internal sealed class NetworkNames
 {
     private readonly Contributions _contributions;
     private readonly int _suffixLength;
@@ -33,12 +33,12 @@ internal sealed class NetworkView
     /// <param name="ttl">Seconds.</param>
     /// <param name="reverse">Whether addresses get reverse names here.</param>
     /// <param name="alias">See <see cref="DnsNetwork.Alias"/>.</param>
-    public NetworkView(string id, string name, byte[] zoneSuffix, uint ttl, bool reverse = true, string? alias = null)
+    public NetworkNames(string id, string name, byte[] zoneSuffix, uint ttl, bool reverse = true, string? alias = null)
     {
         Id = id;
         Name = name;
         _ttl = ttl;
-        Span<byte> label = stackalloc byte[Limits.NameLength];
+        Span<byte> label = stackalloc byte[DnsLimits.NameLength];
         var length = 0;
         DnsName.TryAppend(name, label, ref length);
         Label = label[..length].ToArray();
@@ -363,7 +363,7 @@ internal sealed class NetworkView
     }
 
     private struct LoadSink(
-        NetworkView view, object owner, int id, AnswerTable table, HashSet<string> conflicts) : IContributionSink
+        NetworkNames view, object owner, int id, AnswerTable table, HashSet<string> conflicts) : IContributionSink
     {
         public AnswerTable Table = table;
 
@@ -403,7 +403,7 @@ internal sealed class NetworkView
         }
     }
 
-    private unsafe struct OwnerSink(NetworkView view, object owner) : IContributionSink
+    private unsafe struct OwnerSink(NetworkNames view, object owner) : IContributionSink
     {
         public int Owner = -1;
 
