@@ -67,9 +67,12 @@ internal static class VipRoutes
         try
         {
             await foreach (var item in call.Registry.VipLeases.WatchAsync(node, call.Number("after"), ends.Token))
-                await response.BodyWriter.WriteAsync(
-                    new ReadOnlyMemory<byte>([.. JsonSerializer.SerializeToUtf8Bytes(item, Default.VipLeaseEvent), (byte)'\n']),
-                    ends.Token);
+            {
+                ends.Token.ThrowIfCancellationRequested();
+                byte[] line = [.. JsonSerializer.SerializeToUtf8Bytes(item, Default.VipLeaseEvent), (byte)'\n'];
+                // Cancelling a write resets the connection, and the check of the caller's access fires together with a heartbeat.
+                await response.BodyWriter.WriteAsync(line, call.Aborted);
+            }
         }
         catch (OperationCanceledException) when (ends.IsCancellationRequested)
         {

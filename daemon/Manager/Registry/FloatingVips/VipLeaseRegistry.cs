@@ -206,21 +206,9 @@ public sealed class VipLeaseRegistry(RegistryCore core)
                     yield return new VipLeaseEvent { Set = set, Revision = bid.Revision, Bid = bid.Value.Bid };
             }
             bidsAfter = table.Revision;
-            if (!await HappensAsync(more, cancel))
+            await ChangeSignal.WaitAnyAsync([more], HeartbeatInterval, core.Time, cancel);
+            if (!more.IsCompleted)
                 yield return new VipLeaseEvent { Set = "", Revision = table.Revision };
-        }
-    }
-
-    private async Task<bool> HappensAsync(Task more, CancellationToken cancel)
-    {
-        try
-        {
-            await more.WaitAsync(HeartbeatInterval, core.Time, cancel);
-            return true;
-        }
-        catch (TimeoutException)
-        {
-            return false;
         }
     }
 
