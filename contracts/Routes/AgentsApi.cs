@@ -5,7 +5,7 @@ public static class AgentsApi
 {
     public static readonly ApiOperation<HeartbeatRequest, HeartbeatResponse> Heartbeat =
         new("POST", "/v1/nodes/{id}/heartbeat", Access.OwnNode, "Internal: send a node's heartbeat")
-    { Quiet = true, AllowsUnknownFields = true };
+        { Quiet = true, AllowsUnknownFields = true };
 
     public static readonly ApiOperation<HealthReport, ProbeTasks> ReportHealth = new("POST", "/v1/nodes/{id}/health", Access.OwnNode,
         "Internal: report a node's health check results")
@@ -17,7 +17,7 @@ public static class AgentsApi
 
     public static readonly ApiOperation<ReserveRequest, List<Reservation>> ChangeReserve =
         new("POST", "/v1/nodes/{id}/reserve", Access.OwnNode, "Internal: release or reserve addresses for a node's stopped containers")
-    { AllowsUnknownFields = true };
+        { AllowsUnknownFields = true };
 
     public static readonly ApiOperation<Endpoint, Endpoint> CommitEndpoint = new("POST", "/v1/nodes/{id}/endpoints", Access.OwnNode,
         "Internal: store an endpoint that a node created from its reserve")
@@ -26,11 +26,11 @@ public static class AgentsApi
     public static readonly ApiOperation<RegistrationChanges, List<string>> ChangeRegistrations =
         new("POST", "/v1/nodes/{id}/registrations", Access.OwnNode,
             "Internal: store a node's Consul service instances and the results of their checks")
-    { Quiet = true, AllowsUnknownFields = true };
+        { Quiet = true, AllowsUnknownFields = true };
 
     public static readonly ApiOperation<CertificateRequestBody, CertificateResponse> Certificate =
         new("POST", "/v1/nodes/{id}/certificate", Access.OwnNode, "Internal: issue a certificate for a node's current role")
-    { AllowsUnknownFields = true };
+        { AllowsUnknownFields = true };
 
     public static readonly ApiOperation<AssertRequest, AssertResponse> Assert = new("POST", "/v1/nodes/{id}/assert", Access.OwnNode,
         "Internal: re-register a node's endpoints after a restore")

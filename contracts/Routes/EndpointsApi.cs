@@ -52,7 +52,7 @@ public static class EndpointsApi
     public static readonly ApiOperation<NoBody, List<VipConnection>> Connections =
         new("GET", "/v1/endpoints/{ref}/connections", Access.Local,
             "List a local container's connections to service VIPs, with the backend of each")
-    { Query = [QueryParameter.Network] };
+        { Query = [QueryParameter.Network] };
 
     public static readonly ObjectOperations Objects = new(List, Show, Remove, CheckRemoval);
 }

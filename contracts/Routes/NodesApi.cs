@@ -43,11 +43,11 @@ public static class NodesApi
 
     public static readonly ApiOperation<ProbeRequest, ProbeStarted> StartTestPackets =
         new("POST", "/v1/nodes/{ref}/test-packets", Access.Local, "Internal: have another node watch a probe packet")
-    { Quiet = true, AllowsUnknownFields = true };
+        { Quiet = true, AllowsUnknownFields = true };
 
     public static readonly ApiOperation<NoBody, ProbeReport> FinishTestPackets =
         new("POST", "/v1/nodes/{ref}/test-packets/{id}", Access.Local, "Internal: have that node send its probe packets and report")
-    { Quiet = true };
+        { Quiet = true };
 
     public static readonly ApiOperation<NoBody, NoBody> Capture = new("GET", "/v1/nodes/{ref}/capture", Access.Local,
         "Capture packets on another node as pcapng (managers only)")

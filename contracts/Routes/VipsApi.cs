@@ -48,7 +48,7 @@ public static class VipsApi
 
     public static readonly ApiOperation<VipLeaseCommit, VipLeaseCommitted> CommitLease =
         new("PUT", "/v1/vip-leases/{set}", Access.OwnNode, "Internal: write a floating VIP's lease (compare-and-swap on its revision)")
-    { Quiet = true, AllowsUnknownFields = true };
+        { Quiet = true, AllowsUnknownFields = true };
 
     public static readonly ApiOperation<VipBid, NoBody> Bid = new("POST", "/v1/vip-leases/{set}/bids", Access.OwnNode,
         "Internal: ask the node that holds a floating VIP to release it")

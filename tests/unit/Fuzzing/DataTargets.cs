@@ -41,7 +41,7 @@ internal static class DataTargets
         Value<CommandFailure>("netavark request", NetavarkPlugin.Parse, """{"name": "app", "options": {"a": "b"}}"""),
         Value<CniException>("CNI arguments", CniArguments.Parse, "IgnoreUnknown=1;K8S_POD_NAME=web"),
         new("resolv.conf", [[.. "nameserver 192.0.2.53\noptions rotate timeout:2 use-vc"u8], [.. "nameserver fe80::1%1"u8]],
-            (input, _) => OverlayNet.Dns.Forward.ResolvConf.Parse(Text(input)).Servers.Count > 0),
+            (input, _) => OverlayNet.Dns.Forward.ResolvConfReader.Parse(Text(input)).Servers.Count > 0),
         new("iptables counters", [[.. "*filter\n[1:2] -A INPUT -p tcp -j DROP\nCOMMIT"u8]],
             (input, _) => LegacyCounters.Parse("ip", Text(input)).ToList().Count > 0),
         new("duration", [[.. "1h30m"u8], [.. "2.5s"u8]], (input, _) => Durations.Parse(Text(input), Durations.Second) is not null),

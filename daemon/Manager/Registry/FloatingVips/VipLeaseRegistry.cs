@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Registry;
 
