@@ -177,23 +177,17 @@ internal sealed class EndpointJournal(JournalFiles files, SnapshotFollower follo
 
     private void Publish()
     {
-        var (edits, outdated) = (_edits, _outdated = _outdated.FindAll(IsInSnapshot));
+        var (edits, outdated) = (_edits, _outdated = _outdated.FindAll(old => LocalChanges.IsIn(follower.Committed, old)));
         follower.SetLocal(() => new LocalChanges(
             [.. edits.Values.Where(one => one.Edit.IsCreation).Select(one => one.Edit.Endpoint!)],
             [.. edits.Values.Where(one => one.Edit.Update is not null).Select(one => one.Edit.Endpoint!)],
-            [
-                .. edits.Where(one => one.Value.Edit.IsRemoval).Select(one => one.Key),
-                .. outdated.Where(endpoint => IsInSnapshot(endpoint) && !edits.ContainsKey(endpoint.Id)).Select(endpoint => endpoint.Id),
-            ])
+            [.. edits.Where(one => one.Value.Edit.IsRemoval).Select(one => one.Key)])
         {
+            Outdated = outdated.RemoveAll(old => edits.ContainsKey(old.Id)),
             Predecessors = edits.SelectMany(one => one.Value.Predecessors, (one, old) => (one.Key, old))
                 .ToLookup(pair => pair.Key, pair => pair.old),
         });
     }
-
-    /// <summary>A runtime's next endpoint for the container may have the same id.</summary>
-    private bool IsInSnapshot(Endpoint endpoint) =>
-        follower.Committed.Endpoints.GetValueOrDefault(endpoint.Id)?.CreatedAtUnixMs == endpoint.CreatedAtUnixMs;
 
     private static EndpointUpdateRequest Merge(EndpointUpdateRequest? first, EndpointUpdateRequest second) => second with
     {

@@ -12,10 +12,14 @@ public sealed record LocalChanges(IReadOnlyList<Endpoint> Created, IReadOnlyList
     /// <summary>By the id of a created endpoint, the committed endpoints that had one of its addresses.</summary>
     public ILookup<string, Endpoint> Predecessors { get; init; } = Array.Empty<Endpoint>().ToLookup(endpoint => endpoint.Id);
 
+    /// <summary>Removed, but the registry may still have them. A later endpoint with the same id is not affected.</summary>
+    public IReadOnlyList<Endpoint> Outdated { get; init; } = [];
+
     public Snapshot ApplyTo(Snapshot registry)
     {
         var puts = Updated.Where(endpoint => registry.Endpoints.ContainsKey(endpoint.Id)).ToList();
         var hidden = Removed.Where(registry.Endpoints.ContainsKey).ToHashSet();
+        hidden.UnionWith(Outdated.Where(old => IsIn(registry, old)).Select(old => old.Id));
         foreach (var created in Created.GroupBy(endpoint => (endpoint.NodeId, endpoint.NetworkId)))
         {
             if (!registry.Nodes.TryGetValue(created.Key.NodeId, out var node)
@@ -36,4 +40,8 @@ public sealed record LocalChanges(IReadOnlyList<Endpoint> Created, IReadOnlyList
         Endpoint WithoutRemovedServices(Endpoint endpoint) =>
             endpoint.Served().All(registry.Services.ContainsKey) ? endpoint : ServedServices.Keep(endpoint, registry.Services.ContainsKey);
     }
+
+    /// <summary>A runtime's next endpoint for the container may have the same id.</summary>
+    public static bool IsIn(Snapshot registry, Endpoint endpoint) =>
+        registry.Endpoints.GetValueOrDefault(endpoint.Id)?.CreatedAtUnixMs == endpoint.CreatedAtUnixMs;
 }

@@ -29,6 +29,17 @@ public sealed class PlanInputReaderTests
     }
 
     [Fact]
+    public void An_outdated_endpoint_is_hidden_but_not_its_successor_with_the_same_id()
+    {
+        var removed = Committed.With(() => LocalChanges.None with { Outdated = [Old] });
+        Assert.Empty(Read(removed, Facts).Containers());
+
+        var later = removed.With(With([Own(NodeA, 2), Old with { CreatedAtUnixMs = 1 }]), []);
+
+        Assert.Single(Read(later, Facts).Containers()[Net]);
+    }
+
+    [Fact]
     public void The_registry_gives_the_address_of_the_node_and_a_kernel_without_IPv6_hides_that()
     {
         var input = Read(Committed, Facts with { UnderlayAddress = IPAddress.Parse("192.0.2.99"), KernelHasIPv6 = false });
