@@ -40,26 +40,26 @@ internal static class HealthRoutes
         var total = backends.All.Sum(backend => (long)backends.WeightOf(backend, now));
         var flows = call.Manager.Flows?.Invoke(service.Id).ToLookup(entry => entry.EndpointId);
         return [.. backends.All.OrderBy(backend => backend.Name, StringComparer.Ordinal).Select(backend => new BackendReport
-            {
-                Endpoint = backend.Name,
-                Node = backend.NodeName,
-                Origin = backend.Origin,
-                Address4 = backend.Address4,
-                Address6 = backend.Address6,
-                State = backend.Health,
-                Runtime = backend.Runtime,
-                Weight = backend.Weight,
-                Share = total == 0 ? 0 : (double)backends.WeightOf(backend, now) / total,
-                LiveFlows = flows?[backend.Endpoint.Id].Sum(entry => entry.LiveFlows),
-                Connections = Counted(flows?[backend.Endpoint.Id].Select(entry => entry.Connections)),
-                Balanced = backends.WeightOf(backend, now),
-                Check = HealthTargets.CheckOf(current, backend) is { } check ? HealthSpecs.Describe(check) : null,
-                Probers = views?.Probers(backend.Id) ?? [],
-                Held = backends.IsForced(backend)
-                    ? "panic mode: too few backends pass their health checks, so all backends receive traffic"
-                    : views?.Held(backend.Id),
-                MissingIpVersion = backend.MissingIpVersion == 0 ? null : backend.MissingIpVersion,
-            })];
+        {
+            Endpoint = backend.Name,
+            Node = backend.NodeName,
+            Origin = backend.Origin,
+            Address4 = backend.Address4,
+            Address6 = backend.Address6,
+            State = backend.Health,
+            Runtime = backend.Runtime,
+            Weight = backend.Weight,
+            Share = total == 0 ? 0 : (double)backends.WeightOf(backend, now) / total,
+            LiveFlows = flows?[backend.Endpoint.Id].Sum(entry => entry.LiveFlows),
+            Connections = Counted(flows?[backend.Endpoint.Id].Select(entry => entry.Connections)),
+            Balanced = backends.WeightOf(backend, now),
+            Check = HealthTargets.CheckOf(current, backend) is { } check ? HealthSpecs.Describe(check) : null,
+            Probers = views?.Probers(backend.Id) ?? [],
+            Held = backends.IsForced(backend)
+                ? "panic mode: too few backends pass their health checks, so all backends receive traffic"
+                : views?.Held(backend.Id),
+            MissingIpVersion = backend.MissingIpVersion == 0 ? null : backend.MissingIpVersion,
+        })];
     }
 
     /// <summary>Null when no path counts them.</summary>

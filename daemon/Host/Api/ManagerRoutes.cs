@@ -104,8 +104,7 @@ internal static class ManagerRoutes
             throw Refuse.Invalid("invalid-query", "revision", Names.Text(revision),
                 $"no such revision; the latest cluster state revision is {call.Current.Revision}",
                 "give the revision returned by a completed write, or omit the parameter");
-        var report = await call.Part.Propagation.WaitAsync(revision, () => registry.Heartbeats.ProgressOn(network), call.Aborted);
-        return report;
+        return await call.Part.Propagation.WaitAsync(revision, () => registry.Heartbeats.ProgressOn(network), call.Aborted);
     }
 
     private static Service FindService(ApiCall call) => Resolve.Service(call.Current, call.Route("ref"), call.Query("network"));
@@ -122,8 +121,7 @@ internal static class ManagerRoutes
     {
         await FederationRoutes.RefreshAsync(call, request.Import, request.Failover);
         new PortCheck(call).RefuseHeld(PortSpecs.Parse(request.Ports, request.PublishMode ?? default), []);
-        var written = await call.Registry.Services.CreateAsync(request, call.By, call.Aborted);
-        return written;
+        return await call.Registry.Services.CreateAsync(request, call.By, call.Aborted);
     }
 
     private static async Task<Written<Service>> UpdateServiceAsync(ApiCall call, ServiceUpdateRequest request)
@@ -163,14 +161,13 @@ internal static class ManagerRoutes
             : network is not null ? current.EndpointsOf(network)
             : current.Endpoints.Values;
         return [.. endpoints.Where(e => node is null || e.NodeId == node.Id).WithLabels(call, e => e.Labels)
-                .OrderBy(e => e.Name, StringComparer.Ordinal).ThenBy(e => e.Id, StringComparer.Ordinal)];
+            .OrderBy(e => e.Name, StringComparer.Ordinal).ThenBy(e => e.Id, StringComparer.Ordinal)];
     }
 
     private static async Task<Written<Endpoint>> CreateEndpointAsync(ApiCall call, EndpointCreateRequest request)
     {
         call.MayActFor(request.NodeId);
-        var written = await call.Registry.Endpoints.CreateAsync(request, call.By, call.Aborted);
-        return written;
+        return await call.Registry.Endpoints.CreateAsync(request, call.By, call.Aborted);
     }
 
     private static async Task<Written<Endpoint>> UpdateEndpointAsync(ApiCall call)
@@ -179,8 +176,8 @@ internal static class ManagerRoutes
         call.MayActFor(endpoint.NodeId);
         var request = await EndpointsApi.Update.ReadAsync(call);
         return endpoint.Kind == EndpointKind.External
-                ? await call.Registry.ExternalBackends.UpdateAsync(endpoint.Id, null, request, call.By, call.Aborted)
-                : await call.Registry.Endpoints.UpdateAsync(endpoint.Id, null, request, call.By, call.Aborted);
+            ? await call.Registry.ExternalBackends.UpdateAsync(endpoint.Id, null, request, call.By, call.Aborted)
+            : await call.Registry.Endpoints.UpdateAsync(endpoint.Id, null, request, call.By, call.Aborted);
     }
 
     private static async Task<Written<Endpoint>> RemoveEndpointAsync(ApiCall call)

@@ -78,10 +78,11 @@ internal sealed class SyncFindings(NodeContext local, Heartbeat heartbeat, Recon
         .Select(group => group.Key ? PendingRemovals([.. group]) : PendingEndpoints([.. group]));
 
     public IEnumerable<Finding> DesiredState() =>
-        plane.Observe(reconciler.ReadInput()).Select(difference =>
-        (difference.Part == "vip" ? DoctorChecks.DesiredStateVip : DoctorChecks.DesiredStateOverlay).Found(difference.Object,
-            difference.Difference, null, "wait a few seconds for the daemon to repair this; if it recurs, " +
-                "find the program on this host that changes the network configuration").Concerning(Subjects.Network(difference.Object)));
+        from difference in plane.Observe(reconciler.ReadInput())
+        let check = difference.Part == "vip" ? DoctorChecks.DesiredStateVip : DoctorChecks.DesiredStateOverlay
+        select check.Found(difference.Object, difference.Difference, null,
+            "wait a few seconds for the daemon to repair this; if it recurs, " +
+                "find the program on this host that changes the network configuration").Concerning(Subjects.Network(difference.Object));
 
     private static Finding PendingRemovals(List<PendingChange> pending) => DoctorChecks.WithdrawalsPending.Found(NamesOf(pending),
         $"{(pending.Count == 1 ? "a stopped container is" : $"{pending.Count} stopped containers are")} still registered " +

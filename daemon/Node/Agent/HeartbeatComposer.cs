@@ -32,7 +32,7 @@ internal sealed class HeartbeatComposer(
         // Each network gives the host a link and routes, so a host with many is read less often.
         Supervisor.Guard("heartbeat", "this host's MTU and routes",
             () => host.RefreshIfOlder(options.HeartbeatInterval * Math.Clamp(plane.NetworkCount / 10, 1, 4)));
-        var (self, committed, facts) = (local.Membership, local.Follower.Committed, host.Current);
+        var (self, follower, facts) = (local.Membership, local.Follower, host.Current);
         return new HeartbeatRequest
         {
             NodeId = self.NodeId,
@@ -43,9 +43,9 @@ internal sealed class HeartbeatComposer(
             HostNetworks = options.HostNetworks,
             NameServers = facts.NameServers,
             VrrpSources = vips.Sources,
-            VipReports = OwnVipReports.Of(vips, local.Follower.Current) is [_, ..] reports ? reports : null,
-            EndedNamespaces = ConflictUpkeep.Ended(committed.Nodes.GetValueOrDefault(self.NodeId), File.Exists),
-            FailingNetworks = reconciler.Last.Errors.Keys.Where(committed.Networks.ContainsKey).ToList() is [_, ..] failing
+            VipReports = OwnVipReports.Of(vips, follower.Current) is [_, ..] reports ? reports : null,
+            EndedNamespaces = ConflictUpkeep.Ended(follower.Committed.Nodes.GetValueOrDefault(self.NodeId), File.Exists),
+            FailingNetworks = reconciler.Last.Errors.Keys.Where(follower.Committed.Networks.ContainsKey).ToList() is [_, ..] failing
                 ? failing
                 : null,
             Observations = observations.Read(),
