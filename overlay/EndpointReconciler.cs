@@ -216,7 +216,7 @@ internal sealed class EndpointReconciler(Reconciliation report, OverlayConfig co
             Name = endpoint.HostInterface,
             Mtu = mtu,
             Master = bridge.Index,
-            PeerName = InterfaceName.Free(endpoint.Interface, taken),
+            PeerName = InterfaceNames.Free(endpoint.Interface, taken),
             PeerMac = endpoint.Mac,
             PeerMtu = mtu,
             PeerNetnsFd = container.Fd,

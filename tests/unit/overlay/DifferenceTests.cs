@@ -108,7 +108,7 @@ public sealed class DifferenceTests
     [InlineData("eth1", "eth1", "eth2")]
     [InlineData("net", "net", "net1")]
     public void TheNextFreeInterfaceNameIsTaken(string wanted, string taken, string expected) =>
-        Assert.Equal(expected, InterfaceName.Free(wanted, taken.Split(' ').ToHashSet()));
+        Assert.Equal(expected, InterfaceNames.Free(wanted, taken.Split(' ').ToHashSet()));
 
     [Fact]
     public void MarksReadBackAndAliasesOfOthersAreNone()

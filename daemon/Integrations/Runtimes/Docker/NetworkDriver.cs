@@ -122,7 +122,7 @@ internal sealed partial class NetworkDriver(
         var isAlsoAttached = agent.Endpoints.All.Any(other => !RuntimeLabels.IsConfiguredByRuntime(other)
             && NamespaceIdentity.IsNeeded(other.Netns) && NamespaceKey.AreSame(other.Netns, request.SandboxKey));
         return new JoinEndpointResponse(
-            new JoinedInterface(ObjectNames.HandOver(endpoint), isAlsoAttached ? "net" : "eth"),
+            new InterfaceName(ObjectNames.HandOver(endpoint), isAlsoAttached ? "net" : "eth"),
             offersGateway ? network.Gateway4?.ToString() ?? "" : "",
             offersGateway ? network.Gateway6?.ToString() ?? "" : "",
             hasResolver ? [.. ResolverRoutes(network, endpoint)] : [],

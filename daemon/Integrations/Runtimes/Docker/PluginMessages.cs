@@ -107,14 +107,14 @@ internal sealed record JoinEndpointRequest
 }
 
 /// <param name="SrcName">A link in dockerd's namespace that Docker moves into the container.</param>
-internal sealed record JoinedInterface(string SrcName, string DstPrefix);
+internal sealed record InterfaceName(string SrcName, string DstPrefix);
 
 /// <param name="RouteType">0: by <paramref name="NextHop"/>; 1: on the link.</param>
 internal sealed record StaticRoute(string Destination, int RouteType, string NextHop);
 
 /// <param name="DisableGatewayService">True: Docker does not connect the container to docker_gwbridge for want of a gateway.</param>
 internal sealed record JoinEndpointResponse(
-    JoinedInterface InterfaceName, string Gateway, string GatewayIPv6, IReadOnlyList<StaticRoute> StaticRoutes, bool DisableGatewayService);
+    InterfaceName InterfaceName, string Gateway, string GatewayIPv6, IReadOnlyList<StaticRoute> StaticRoutes, bool DisableGatewayService);
 
 internal sealed record EmptyResponse;
 

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace OverlayNet.Overlay;
 
 /// <summary>Names of interfaces inside containers.</summary>
-internal static class InterfaceName
+internal static class InterfaceNames
 {
     /// <summary>The wanted name, or the first with a higher number that is free: eth0, eth1...</summary>
     internal static string Free(string wanted, IReadOnlySet<string> taken)
