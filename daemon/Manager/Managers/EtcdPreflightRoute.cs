@@ -41,7 +41,8 @@ internal static class EtcdPreflightRoute
         {
             using var answer = await http.PostAsync(HostPort.Of(node).ToUri(NodeToNodeApi.CheckEtcd.Target), null, cancel);
             if (answer.StatusCode == HttpStatusCode.Conflict
-                && await ErrorBody.ReadAsync(answer, cancel) is { Code: EtcdProblem.Missing or EtcdProblem.TooOld or EtcdProblem.Failed } refusal)
+                && await ErrorBody.ReadAsync(answer, cancel)
+                    is { Code: EtcdProblem.Missing or EtcdProblem.TooOld or EtcdProblem.Failed } refusal)
                 throw new RegistryException(StatusCodes.Status409Conflict, refusal);
             return answer.Headers.TryGetValues(VersionHeader, out var version) ? version.First() : null;
         }

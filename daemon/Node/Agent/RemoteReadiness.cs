@@ -25,7 +25,8 @@ internal sealed partial class RemoteReadiness(RegistryClient registry, SnapshotF
         using var timeout = new CancellationTokenSource(Timeout);
         try
         {
-            var report = await registry.GetAsync(NetworksApi.Propagation.For(endpoint.NetworkId).With(("revision", Names.Text(revision))), timeout.Token);
+            var report = await registry.GetAsync(
+                NetworksApi.Propagation.For(endpoint.NetworkId).With(("revision", Names.Text(revision))), timeout.Token);
             if (report.Behind.Count > 0)
                 Log.Behind(logger, endpoint.Name, string.Join(", ", report.Behind));
             if (await handshakes.WaitAsync(snapshot, endpoint, report.Behind) is [_, ..] silent)

@@ -80,7 +80,8 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, RemovedP
     public async Task<AssertResponse> AssertAsync(Snapshot known, Snapshot next, CancellationToken cancellation)
     {
         var parts = Report(nodeId, known, next, File.Exists);
-        var answer = (await client.SendAsync(AgentsApi.Assert.For(nodeId), parts[0] with { RemovedPeers = removedPeers.BackIn(known, next) }, cancellation)).Answer;
+        var first = parts[0] with { RemovedPeers = removedPeers.BackIn(known, next) };
+        var answer = (await client.SendAsync(AgentsApi.Assert.For(nodeId), first, cancellation)).Answer;
         if (answer.LostInRollback && known.Nodes.GetValueOrDefault(nodeId)?.Role == NodeRole.Manager)
             new LostCopy(events.StateDirectory).Remember(known.Position);
         foreach (var part in parts.Skip(1))
