@@ -44,8 +44,19 @@ public sealed class RouteLinks(NetlinkSocket socket)
     /// <exception cref="NetlinkException">The kernel refused.</exception>
     public void Set(LinkRef link, LinkChange change) => Changing(link, change).Send(socket);
 
+    /// <summary>A link that is already gone is no error: the kernel removes a veth pair by itself, after a container ends.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
-    public void Delete(LinkRef link) => Deleting(link).Send(socket);
+    public void Delete(LinkRef link)
+    {
+        try
+        {
+            Deleting(link).Send(socket);
+        }
+        catch (NetlinkException e) when (e.Errno == Libc.ENODEV)
+        {
+            // That was the aim.
+        }
+    }
 
     /// <summary>
     /// This namespace's number for another one (RTM_GETNSID), as <see cref="Link.LinkNetnsId"/> uses it.

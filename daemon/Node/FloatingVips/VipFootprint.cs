@@ -182,7 +182,7 @@ internal sealed partial class VipFootprint(
             using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
             RemoveAddresses(entry, socket);
             var links = new RouteLinks(socket);
-            foreach (var macvlan in entry.Macvlans.Where(macvlan => links.Get(macvlan) is not null))
+            foreach (var macvlan in entry.Macvlans)
                 links.Delete(macvlan);
             ApplySysctls(socket, entry.Set);
             // Only now, without addresses, may the gate go.

@@ -57,6 +57,19 @@ public sealed class RouteFamilyTests : IDisposable
         Assert.Null(_links.Get("br0"));
     }
 
+    [Fact]
+    public void DeletingALinkThatHasJustGoneSucceedsButARefusalIsReported()
+    {
+        _links.Add(new BridgeSpec { Name = "gone0" });
+        var index = _links.Get("gone0")!.Index;
+        _links.Delete(index);
+
+        _links.Delete(index);
+
+        Assert.Null(_links.Get("gone0"));
+        Assert.Throws<NetlinkException>(() => _links.Delete("lo"));
+    }
+
     [Theory]
     [InlineData("192.0.2.1")]
     [InlineData("2001:db8::1")]
