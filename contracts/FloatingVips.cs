@@ -14,7 +14,7 @@ public enum FloatingVipMode
     Vrrp,
 }
 
-/// <summary>How long a lease lasts and how fast a crash is noticed; the figures are in docs/internals/fencing.md.</summary>
+/// <summary>How long a lease lasts and how fast a crash is noticed; the figures are in docs/develop/internals/fencing.md.</summary>
 public enum FenceProfile
 {
     /// <summary>Outlives the loss of the registry's leader; a crash costs at most 4.5 s.</summary>

@@ -2,7 +2,7 @@ using static OverlayNet.Contracts.OptionType;
 
 namespace OverlayNet.Contracts;
 
-/// <summary>The options of a service. docs/internals/architecture.md shows how to add one.</summary>
+/// <summary>The options of a service. docs/develop/internals/architecture.md shows how to add one.</summary>
 public static class ServiceOptions
 {
     public const int MaxAffinitySeconds = 86400;

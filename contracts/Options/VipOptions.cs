@@ -64,7 +64,7 @@ public static class VipOptions
             "priority instead of disqualifying the node; ,reverse to invert the condition; ,node=NAME for one node only; " +
             $",interval=DURATION ({Track.IntervalMs / 1000}s if omitted) and ,timeout=DURATION to time a script, where a number without " +
             $"a unit is milliseconds; ,rise=N and ,fall=N for the consecutive results needed ({Track.Rise} if omitted). " +
-            "docs/vip-tracking.md lists the settings of each kind.")
+            "docs/guides/vip-tracking.md lists the settings of each kind.")
         { ValueName = "KIND:TARGET" }.Stored((FloatingVip vip) => vip.Tracks.Select(track => track.Spec()).ToList()),
         new SpecOption("--notify", nameof(VipSpec.Notify), List,
             "Program to run on every state change of the floating VIP, or with STATE= only on entering that state. The program receives " +

@@ -9,7 +9,7 @@ public static class ClusterApi
         "Return a consistent snapshot of the whole cluster state");
 
     public static readonly ApiOperation<NoBody, WatchMessage> Watch = new("GET", "/v1/watch", Access.Read,
-        "Stream cluster state changes as JSON lines; see docs/api.md")
+        "Stream cluster state changes as JSON lines; see docs/reference/api.md")
     {
         ContentType = ContentTypes.JsonLines,
         Query =

@@ -28,7 +28,7 @@ public sealed class DropMonitor : IDisposable
         _drops = BpfMap.Create(new BpfMapShape(BpfMapType.Hash, "on_drops", sizeof(ulong), Unsafe.SizeOf<DropProgram.Entry>(), MaxDrops));
         try
         {
-            // Only programs with a GPL-compatible licence may read kernel memory (docs/decisions/probes.md).
+            // Only programs with a GPL-compatible licence may read kernel memory (docs/develop/decisions/probes.md).
             using var program = BpfProgram.Load(BpfProgramType.RawTracepoint, "on_drops",
                 DropProgram.Build(Types.Value, patterns, _drops.Fd), license: "Dual BSD/GPL");
             _link = BpfLink.AttachRawTracepoint(program, "kfree_skb");

@@ -1,6 +1,6 @@
 namespace OverlayNet.TestHarness;
 
-/// <summary>The model-based test in tests/model; see docs/internals/model-test.md.</summary>
+/// <summary>The model-based test in tests/model; see docs/develop/internals/model-test.md.</summary>
 public static class ModelProgram
 {
     public static CommandResult Run(TimeSpan timeout, params string[] arguments) => Commands.Run(timeout, PathOf("run"), arguments);

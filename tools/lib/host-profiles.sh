@@ -58,7 +58,7 @@ route replace default via 2001:db8:113::fe
 BATCH
 }
 
-# An nftables.conf that drops by default, opened on eth0 for the ports in docs/security.md.
+# An nftables.conf that drops by default, opened on eth0 for the ports in docs/operate/security.md.
 cluster_profile_default_drop() {
     ip netns exec "$(cluster_prefix "$1")n$2" nft -f - <<'RULES'
 table inet operator {

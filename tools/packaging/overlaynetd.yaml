@@ -136,7 +136,7 @@
 # Default: off (unix socket only).
 #metrics.listen: 127.0.0.1:7376
 
-# ADDRESS:PORT of the Consul-compatible API (docs/consul.md), which also turns on DNS for the domain consul. Default: off.
+# ADDRESS:PORT of the Consul-compatible API (docs/guides/consul.md), which also turns on DNS for the domain consul. Default: off.
 #consul.listen: 127.0.0.1:8500
 
 # ADDRESS:PORT of a DNS listener for the domain consul only. Default: off.
@@ -148,7 +148,7 @@
 # Allow script checks through the Consul API. Anyone who can reach consul.listen can then run commands as root on this host.
 #consul.scriptChecks: false
 
-# URL of an OpenTelemetry collector (OTLP over HTTP) that receives traces of cluster changes (docs/tracing.md). Default: off.
+# URL of an OpenTelemetry collector (OTLP over HTTP) that receives traces of cluster changes (docs/operate/tracing.md). Default: off.
 #otlp.endpoint: http://192.0.2.9:4318
 
 # Minimum level of log messages: trace, debug, information, warning or error.

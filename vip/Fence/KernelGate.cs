@@ -6,7 +6,7 @@ namespace OverlayNet.Vip.Fence;
 
 /// <summary>
 /// The gate of a fenced VIP: a <see cref="BpfGate"/> on every link, and an <see cref="NftGate"/> only for as long as that cannot be
-/// attached (docs/decisions/fence.md). <see cref="Repair"/> may run on another thread than the other methods.
+/// attached (docs/develop/decisions/fence.md). <see cref="Repair"/> may run on another thread than the other methods.
 /// </summary>
 public sealed class KernelGate : IFenceGate
 {

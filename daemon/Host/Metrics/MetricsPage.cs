@@ -7,7 +7,7 @@ using OverlayNet.Daemon.Telemetry;
 namespace OverlayNet.Daemon.Metrics;
 
 /// <summary>Composes what <c>/metrics</c> shows of this node: what is counted all the time, and what is looked up when somebody asks. See
-/// docs/metrics.md.</summary>
+/// docs/reference/metrics.md.</summary>
 internal sealed class MetricsPage : IDisposable
 {
     private readonly MeterReader _meters = Begin();

@@ -6,7 +6,7 @@ namespace OverlayNet.Daemon.DnsRedirect;
 
 /// <summary>
 /// Makes this node's resolver answer containers before Docker's or podman's resolver does. It applies the tables in containers and in
-/// networks in the right order; docs/decisions/docker.md explains the design.
+/// networks in the right order; docs/develop/decisions/docker.md explains the design.
 /// </summary>
 internal sealed class DnsRedirects(DaemonOptions options, TimeProvider time, ILogger logger) : IDisposable
 {

@@ -2,7 +2,7 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>The kinds of objects in the registry. docs/internals/architecture.md shows how to add one.</summary>
+/// <summary>The kinds of objects in the registry. docs/develop/internals/architecture.md shows how to add one.</summary>
 public static class Kinds
 {
     public static readonly ObjectKind<Node> Node = new("node", OverlayNetJson.Default.Node, node => node.Id,

@@ -1,4 +1,4 @@
-# A reverse proxy, an application and its database. docs/tutorial.md deploys them on two hosts.
+# A reverse proxy, an application and its database. docs/start/tutorial.md deploys them on two hosts.
 name: shop
 
 services:

@@ -45,7 +45,7 @@ public sealed partial class TakeoverProgramTests : IDisposable
         File.WriteAllText($"{State}/assigned", "");
         Commands.Run("chmod", "a+w", $"{State}/assigned").Succeeded();
         _api = BackgroundProcess.In(_bed.Cluster.Outside, "python3", "-c", Mock, State).Says("listening");
-        _program = _bed.Script("move-floating-ip", Recipe().Match(File.ReadAllText($"{Tree.Root}/docs/vip-clouds.md")).Groups[1].Value);
+        _program = _bed.Script("move-floating-ip", Recipe().Match(File.ReadAllText($"{Tree.Root}/docs/guides/vip-clouds.md")).Groups[1].Value);
         // The nodes share their files, so each finds its number in its address.
         File.WriteAllText($"{_program}.conf", """
             API=http://192.0.2.254:8099/v1 TOKEN=secret FLOATING_IP=42 no_proxy='*'

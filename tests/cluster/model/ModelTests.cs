@@ -3,7 +3,7 @@ using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Model;
 
-/// <summary>Runs the model-based test in tests/model; see docs/internals/model-test.md.</summary>
+/// <summary>Runs the model-based test in tests/model; see docs/develop/internals/model-test.md.</summary>
 public sealed class ModelTests(ITestOutputHelper output)
 {
     private static readonly string Tests = Path.Combine(Tree.Root, "tests");

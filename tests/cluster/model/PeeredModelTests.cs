@@ -3,7 +3,7 @@ using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Model;
 
-/// <summary>Runs the model-based test of two peered clusters; see docs/internals/model-test.md.</summary>
+/// <summary>Runs the model-based test of two peered clusters; see docs/develop/internals/model-test.md.</summary>
 public sealed class PeeredModelTests(ITestOutputHelper output)
 {
     [Fact]

@@ -144,7 +144,7 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
         foreach (var words in exposed.Where(line => line.StartsWith("# TYPE ", StringComparison.Ordinal)).Select(line => line.Split(' ')))
         {
             var (name, type) = (words[2], words[3]);
-            Assert.True(rows.TryGetValue(name, out var row), $"docs/metrics.md has no row for {name}");
+            Assert.True(rows.TryGetValue(name, out var row), $"docs/reference/metrics.md has no row for {name}");
             Assert.Equal($"{name} {type}", $"{name} {row.Groups["type"].Value}");
             // A metric without samples shows no labels.
             var series = type == "histogram" ? name + "_count" : name;

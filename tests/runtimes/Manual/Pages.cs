@@ -51,14 +51,14 @@ internal static class Pages
 
     public static PageNotes[] Hosts { get; } =
     [
-        new("docs/install.md")
+        new("docs/start/install.md")
         {
             Untyped = [("build-deb", "README has it too: SourceTests; the image takes Docker: DockerfileTests")],
         },
-        new("docs/networks.md") { Untyped = [("systemd-nspawn", "takes a machine within the machine: NspawnTests")] },
-        new("docs/services.md"),
-        new("docs/health.md"),
-        new("docs/dns.md")
+        new("docs/guides/networks.md") { Untyped = [("systemd-nspawn", "takes a machine within the machine: NspawnTests")] },
+        new("docs/guides/services.md"),
+        new("docs/guides/health.md"),
+        new("docs/guides/dns.md")
         {
             Untyped =
             [
@@ -66,8 +66,8 @@ internal static class Pages
                 ("[Resolve]", "takes systemd-resolved: HostServerTests"), ("bind-dynamic", "takes dnsmasq: HostServerTests"),
             ],
         },
-        new("docs/doctor.md") { Before = Served },
-        new("docs/capture.md")
+        new("docs/operate/troubleshooting.md") { Before = Served },
+        new("docs/operate/capture.md")
         {
             // The requests that the page captures.
             Before = Served + "\n" + FloatingVip + "\n" + """
@@ -76,34 +76,34 @@ internal static class Pages
                 """,
             Untyped = [("ssh node2", "takes an SSH server: ManualExampleTests")],
         },
-        new("docs/floating-vips.md"),
-        new("docs/vip-tracking.md"),
-        new("docs/vip-clouds.md") { Untyped = [("/actions/assign", "takes a cloud's API: TakeoverProgramTests")] },
-        new("docs/moving.md")
+        new("docs/guides/floating-vips.md"),
+        new("docs/guides/vip-tracking.md"),
+        new("docs/guides/vip-clouds.md") { Untyped = [("/actions/assign", "takes a cloud's API: TakeoverProgramTests")] },
+        new("docs/migrate/README.md")
         {
             Files = [("name: shop", "/root/compose.yaml", "true"), ("vrrp_instance", "/root/keepalived.conf", "true"),
                 ("consul.listen:", Settings, "true")],
         },
-        new("docs/consul.md") { Files = [("listen: 127.0.0.1:8500", Settings, "true")] },
-        new("docs/files.md") { Files = [("# shop.yaml", "/root/shop.yaml", "true")] },
-        new("docs/automation.md"),
-        new("docs/api.md"),
-        new("docs/monitoring.md"),
-        new("docs/metrics.md")
+        new("docs/guides/consul.md") { Files = [("listen: 127.0.0.1:8500", Settings, "true")] },
+        new("docs/guides/cluster-files.md") { Files = [("# shop.yaml", "/root/shop.yaml", "true")] },
+        new("docs/operate/automation.md"),
+        new("docs/reference/api.md"),
+        new("docs/operate/monitoring.md"),
+        new("docs/reference/metrics.md")
         {
             Before = Served,
             Files = [("metrics.listen:", Settings, "true")],
             Untyped = [("scrape_configs", "settings of Prometheus: MonitoringFileTests and MetricsTests")],
         },
-        new("docs/tracing.md")
+        new("docs/operate/tracing.md")
         {
             Before = Served + "\nprintf '#!/bin/sh\\n' >server; chmod +x server",
             Files = [("log.json:", Settings, "true")],
             Untyped = [("otlp.endpoint:", "takes a collector: TraceTests")],
         },
-        new("docs/cli.md"),
-        new("docs/configuration.md") { Files = [("node:", Settings, "true")] },
-        new("docs/encryption.md")
+        new("docs/reference/cli.md"),
+        new("docs/reference/settings.md") { Files = [("node:", Settings, "true")] },
+        new("docs/guides/encryption.md")
         {
             Untyped =
             [
@@ -111,10 +111,10 @@ internal static class Pages
                 ("overlaynet tunnel", "takes WireGuard: EncryptedNetworkTests and KernelTunnelTests"),
             ],
         },
-        new("docs/data-centres.md") { Untyped = [("overlaynet ", "takes two clusters: DataCentreTests")] },
-        new("docs/ui.md") { Untyped = [("overlaynet ui", "takes a browser: PageTests")] },
-        new("docs/security.md"),
-        new("docs/firewall.md")
+        new("docs/guides/data-centres.md") { Untyped = [("overlaynet ", "takes two clusters: DataCentreTests")] },
+        new("docs/operate/ui.md") { Untyped = [("overlaynet ui", "takes a browser: PageTests")] },
+        new("docs/operate/security.md"),
+        new("docs/operate/firewall.md")
         {
             Untyped =
             [
@@ -123,9 +123,9 @@ internal static class Pages
             ],
         },
         new("docs/runbooks") { Before = Served + "\n" + FloatingVip },
-        new("docs/production.md"),
-        new("docs/outages.md"),
-        new("docs/managers.md")
+        new("docs/operate/checklist.md"),
+        new("docs/operate/outages.md"),
+        new("docs/operate/managers.md")
         {
             Before = Served,
             BeforeBlocks =
@@ -139,7 +139,7 @@ internal static class Pages
             Untyped =
             [
                 ("apt-get install", "takes the internet; the hosts have the package"),
-                ("join --token TOKEN", "the hosts are a cluster already: docs/install.md"),
+                ("join --token TOKEN", "the hosts are a cluster already: docs/start/install.md"),
                 ("# for the witness", "takes a pair of hosts and a third that has not joined: WitnessTests"),
                 ("restore --name", "takes an empty host: ManagerTests"),
                 ("# the lost managers", "takes an empty host: ManagerTests"),
@@ -152,7 +152,7 @@ internal static class Pages
     public static PageNotes[] Sources { get; } =
     [
         new("README.md") { Untyped = [("./tools/test", "what CI types"), ("docker run", "takes two hosts: Readme")] },
-        new("docs/quickstart.md"),
+        new("docs/start/quickstart.md"),
     ];
 
     /// <summary>The README's example, typed on Docker hosts that do not have the package yet.</summary>
@@ -168,7 +168,7 @@ internal static class Pages
     /// <summary>Typed where a container runtime is.</summary>
     public static PageNotes[] Runtimes { get; } =
     [
-        new("docs/docker.md")
+        new("docs/guides/docker.md")
         {
             Before = """
                 docker import busybox.tar busybox
@@ -180,8 +180,8 @@ internal static class Pages
                 ("external: true", "takes Compose: DockerToolsTests"),
             ],
         },
-        new("docs/tutorial.md") { Untyped = [("$ ", "takes Compose and the example's images: TutorialTests")] },
-        new("docs/cni.md")
+        new("docs/start/tutorial.md") { Untyped = [("$ ", "takes Compose and the example's images: TutorialTests")] },
+        new("docs/guides/cni.md")
         {
             Before = """
                 mount -t tmpfs tmpfs /var/lib/containers

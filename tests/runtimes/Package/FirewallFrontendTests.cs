@@ -3,7 +3,7 @@ using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Package;
 
-/// <summary>The package beside Debian's ufw and firewalld, under systemd, following the recipes of docs/firewall.md.</summary>
+/// <summary>The package beside Debian's ufw and firewalld, under systemd, following the recipes of docs/operate/firewall.md.</summary>
 public sealed class FirewallFrontendTests : IDisposable
 {
     private const string Address = "192.0.2.2";

@@ -4,12 +4,12 @@ using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Tutorial;
 
-/// <summary>Two Docker hosts on which the commands of docs/tutorial.md are typed.</summary>
+/// <summary>Two Docker hosts on which the commands of docs/start/tutorial.md are typed.</summary>
 internal sealed class TutorialHosts : IDisposable
 {
     public const string Network = "shop-default";
 
-    private const string Page = "docs/tutorial.md";
+    private const string Page = "docs/start/tutorial.md";
     private static readonly string PagePath = Path.Combine(Tree.Root, Page);
     private readonly string _client;
 

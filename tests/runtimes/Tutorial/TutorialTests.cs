@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace OverlayNet.RuntimeTests.Tutorial;
 
-/// <summary>docs/tutorial.md with real dockerd, Compose, nginx and PostgreSQL, under load.</summary>
+/// <summary>docs/start/tutorial.md with real dockerd, Compose, nginx and PostgreSQL, under load.</summary>
 public abstract class TutorialScenarios(DockerCluster cluster, ITestOutputHelper output)
 {
     [Fact]
@@ -27,7 +27,7 @@ public abstract class TutorialScenarios(DockerCluster cluster, ITestOutputHelper
             result => Assert.Equal(3, result.Answers.Keys.Count(answer => answer.StartsWith("version 2 ", StringComparison.Ordinal))));
         Assert.All(WithoutFailures(hosts, "Maintain a host", 1), result => Assert.Equal(3, result.Answers.Count));
 
-        // Not a promise, but a figure for docs/results/runtimes.md.
+        // Not a promise, but a figure for docs/develop/results/runtimes.md.
         using (var load = new ShopLoad(hosts, 1, 2))
         {
             const string stopAndStart = "docker stop shop-app-1 && docker start shop-app-1 && overlaynet service wait app --healthy 3";

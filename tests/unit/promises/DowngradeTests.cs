@@ -76,7 +76,7 @@ public sealed class DowngradeTests
     [Fact]
     public void The_manual_has_the_commit_of_every_release_and_the_number_of_this_one()
     {
-        var page = File.ReadAllText(Path.Combine(Tree.Root, "docs/upgrade.md"));
+        var page = File.ReadAllText(Path.Combine(Tree.Root, "docs/operate/upgrade.md"));
 
         Assert.All(Releases.All, release => Assert.Contains($"| {NumberOf(release)} | {release} |", page, StringComparison.Ordinal));
         Assert.Contains($"| {Version.Parse(Protocol.Release).ToString(2)} | This release | {Protocol.Release} |", page,

@@ -4,7 +4,7 @@ namespace OverlayNet.UnitTests.Promises;
 
 /// <summary>
 /// Within each project, folders need one another in one direction only: what a folder does can be read, changed and tested with nothing but
-/// the folders below it. docs/internals/architecture.md has the order.
+/// the folders below it. docs/develop/internals/architecture.md has the order.
 /// </summary>
 public sealed class FolderTests
 {

@@ -50,7 +50,7 @@ public sealed class BuildTests : IDisposable
     [Fact]
     public void A_commit_and_changes_to_tests_pages_or_build_output_are_not()
     {
-        foreach (var file in (string[])[".git/HEAD", "tests/unit/A.cs", "docs/dns.md", "dns/obj/A.cs", "dns/bin/A.dll"])
+        foreach (var file in (string[])[".git/HEAD", "tests/unit/A.cs", "docs/guides/dns.md", "dns/obj/A.cs", "dns/bin/A.dll"])
             _tree.Write(file, "changed");
 
         Build();

@@ -38,7 +38,7 @@ public sealed partial class ReferencePageTests
         foreach (var command in commands)
             Describe(text, command);
 
-        Compare("docs/cli.md", "## Every command", text.ToString());
+        Compare("docs/reference/cli.md", "## Every command", text.ToString());
     }
 
     [Fact]
@@ -53,7 +53,7 @@ public sealed partial class ReferencePageTests
             text.Append(CultureInfo.InvariantCulture, $"| `{setting.Key}` | {initial} | {Escape(meaning)} |\n");
         }
 
-        Compare("docs/configuration.md", "## Every setting", text.ToString());
+        Compare("docs/reference/settings.md", "## Every setting", text.ToString());
     }
 
     /// <summary>Each command's section is complete in itself, so that a reader can follow a link to it.</summary>

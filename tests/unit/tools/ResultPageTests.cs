@@ -3,7 +3,7 @@ using OverlayNet.TestHarness;
 
 namespace OverlayNet.UnitTests.Tools;
 
-/// <summary>docs/results holds current figures that a reader can reproduce, and no test run adds to it.</summary>
+/// <summary>docs/develop/results holds current figures that a reader can reproduce, and no test run adds to it.</summary>
 public sealed class ResultPageTests
 {
     private static readonly string Folder = Path.Combine(Tree.Root, "docs", "results");
@@ -56,7 +56,7 @@ public sealed class ResultPageTests
         Assert.Matches($@"500 runs.*one manager, and {withoutFailover} of the runs \w+ no failover", Read(page));
     }
 
-    // Reference pages, the manual's output and screenshots are regenerated only on request, and never under docs/results.
+    // Reference pages, the manual's output and screenshots are regenerated only on request, and never under docs/develop/results.
     [Fact]
     public void No_test_benchmark_or_script_names_the_results_folder_outside_a_comment() => Assert.Empty(
         from folder in (string[])["tests", "bench", "tools", ".ci"]

@@ -60,7 +60,7 @@ internal static class StateChecks
     public static IEnumerable<Diagnosed> Certificate(string path, DateTimeOffset end, DateTimeOffset now)
     {
         var remedy = path.EndsWith("ca.pem", StringComparison.Ordinal)
-            ? "replace the cluster's CA before it expires: run 'overlaynet ca rotate' on a manager (see docs/security.md)"
+            ? "replace the cluster's CA before it expires: run 'overlaynet ca rotate' on a manager (see docs/operate/security.md)"
             : "check that a manager is reachable, so that the certificate renews automatically; if it has expired, " +
                 "a manager renews its own, and a worker must join again as 'overlaynet status' says, which keeps its containers";
         var when = end.ToUniversalTime().ToString("yyyy-MM-dd HH:mm'Z'", CultureInfo.InvariantCulture);

@@ -20,7 +20,7 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
     // Earlier chains see a service's packets as they saw the virtual server's.
     private const int TranslationPriority = NfPriority.DestinationNat - 4;
     private const string ListClients = "list its clients in 'allow-from' before you apply the file";
-    private const string MoveRules = "add such rules to the FORWARD chain, as docs/firewall.md shows for published ports";
+    private const string MoveRules = "add such rules to the FORWARD chain, as docs/operate/firewall.md shows for published ports";
 
     // An empty list would admit everybody.
     private static readonly Setting Nobody = new("allow-from", Several: ["127.0.0.1/32"]);

@@ -53,7 +53,7 @@ internal static class Unsupported
         "ops" => "OverlayNet has no one-packet scheduling: all datagrams of a UDP flow go to the same backend",
         _ when keyword.StartsWith("smtp_", StringComparison.Ordinal)
             || keyword.StartsWith("notification_email", StringComparison.Ordinal) =>
-            "use the metrics and alerting rules in docs/metrics.md",
+            "use the metrics and alerting rules in docs/reference/metrics.md",
         _ when keyword.Contains("garp", StringComparison.Ordinal) || keyword.Contains("gna_", StringComparison.Ordinal) =>
             "use 'announce-every' to repeat gratuitous ARP",
         _ when block == "vrrp_sync_group" => "list the sync group's instances in 'group { }'",

@@ -7,7 +7,7 @@ namespace OverlayNet.Vip.Balancers.Ipvs;
 
 /// <summary>
 /// VIPs by IPVS direct routing: a director in each network's namespace on every node, the translation in the tasks'.
-/// The client's address is kept, answers go straight from the task to the client. docs/internals/ipvs.md explains it.
+/// The client's address is kept, answers go straight from the task to the client. docs/develop/internals/ipvs.md explains it.
 /// </summary>
 public sealed class IpvsBalancer(TimeProvider time) : IBalancer
 {

@@ -8,7 +8,7 @@ namespace OverlayNet.Vip.Balancers.Nft;
 /// Balances by translating the destination where a connection begins: in the client's own namespace, and in the network's for what the
 /// node itself originates or lets in, for a container whose own table is not there yet, and for what eBPF cannot see. Nothing is
 /// needed at the servers' side.
-/// Design and figures: docs/internals/vip.md.
+/// Design and figures: docs/develop/internals/vip.md.
 /// </summary>
 public sealed class NftBalancer : IBalancer
 {

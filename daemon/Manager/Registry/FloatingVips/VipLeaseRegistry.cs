@@ -8,7 +8,7 @@ namespace OverlayNet.Daemon.Registry;
 
 /// <summary>
 /// The leases of floating VIPs: read with quorum, written by commits guarded on exactly the revision the caller saw. Nothing here
-/// relies on any clock of a manager; the rules are the agents' (docs/internals/fencing.md).
+/// relies on any clock of a manager; the rules are the agents' (docs/develop/internals/fencing.md).
 /// </summary>
 public sealed class VipLeaseRegistry(RegistryCore core)
 {

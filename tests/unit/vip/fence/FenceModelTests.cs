@@ -5,7 +5,7 @@ namespace OverlayNet.UnitTests.Vip.Fence;
 
 /// <summary>
 /// The fence's proof: every interleaving of a bounded world, run through the daemon's own <see cref="FenceMachine"/>.
-/// docs/internals/fencing.md quotes the counts that these tests print.
+/// docs/develop/internals/fencing.md quotes the counts that these tests print.
 /// </summary>
 public sealed class FenceModelTests(ITestOutputHelper output)
 {

@@ -23,8 +23,8 @@ public sealed class PortClashTests
     public void Other_addresses_and_ports_are_fine(string flags) => Assert.Empty(Clashes(flags));
 
     [Theory]
-    [InlineData("docs/metrics.md")]
-    [InlineData("docs/configuration.md")]
+    [InlineData("docs/reference/metrics.md")]
+    [InlineData("docs/reference/settings.md")]
     [InlineData("tools/packaging/overlaynetd.yaml")]
     public void The_examples_port_is_free_on_any_address(string file)
     {
