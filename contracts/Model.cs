@@ -68,7 +68,7 @@ public enum BalancerKind
     Ebpf,
 }
 
-/// <summary>An endpoint's place in its life; weights follow from it (see docs/guides/services.md).</summary>
+/// <summary>An endpoint's place in its life; weights follow from it (see docs/reference/services.md).</summary>
 public enum EndpointState
 {
     /// <summary>An address is allocated; the kernel path is not there yet. Never balanced to, never in DNS.</summary>

@@ -6,7 +6,8 @@ namespace OverlayNet.Contracts;
 public static class Protocol
 {
     /// <summary>
-    /// Raised when a message changes in a way an older peer would misread (docs/develop/decisions/mixed-versions.md says which do); peers of
+    /// Raised when a message changes in a way an older peer would misread (docs/develop/decisions/mixed-versions.md says which do); peers
+    /// of
     /// version N and N-1 work together.
     /// </summary>
     /// <remarks>No constant: it would be copied into every program that is compiled against it.</remarks>

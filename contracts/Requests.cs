@@ -48,7 +48,7 @@ public abstract record EndpointSpec
     public string? Mac { get; init; }
     public List<string>? Aliases { get; init; }
 
-    /// <summary>A check of its own, or settings that change its service's for it; see docs/guides/health.md.</summary>
+    /// <summary>A check of its own, or settings that change its service's for it; see docs/reference/health.md.</summary>
     public List<string>? Health { get; init; }
     public Dictionary<string, string>? Labels { get; init; }
 }

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace OverlayNet.Contracts.Input;
 
-/// <summary>The limits on the files that the CLI and the daemon read. docs/operate/sizing.md lists them.</summary>
+/// <summary>The limits on the files that the CLI and the daemon read. docs/reference/limits.md lists them.</summary>
 public sealed class InputLimit
 {
     private const string Split = "check that these are the right files, or split the input across several commands";

@@ -56,8 +56,8 @@ public static class NetworkOptions
                 "interrupts traffic briefly.",
         }.Stored((Network network) => network.Encrypted, (network, value) => network with { Encrypted = value }),
         new SpecOption("--allow-overlap", nameof(NetworkCreateRequest.AllowOverlap), Switch,
-            "Allow the subnet to overlap another overlay network's subnet, or to contain a node's name server that is to run in the " +
-            "network. It does not allow a conflict with a host's routes.")
+            "Allow the subnet to overlap another overlay network's subnet, to lie inside a wider route of a host, or to contain a " +
+            "node's name server that is to run in the network. It can never contain a host's route or overlap its LAN.")
         { Use = OptionUse.CreateOnly }
             .Stored((Network network) => network.AllowOverlap, (network, value) => network with { AllowOverlap = value }),
         new SpecOption("--label", nameof(NetworkSpec.Labels), Labels, "Label to set.")

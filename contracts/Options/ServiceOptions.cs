@@ -36,10 +36,11 @@ public static class ServiceOptions
         { Use = OptionUse.UpdateOnly, ValueName = "HOST[:PORT]" },
         new SpecOption("--export", nameof(ServiceSpec.Export), Text,
             "Comma-separated list of the peer clusters that may use the service; '' means none.")
-        { ValueName = "PEERS" }.Stored((Service service) => string.Join(',', service.Peering?.ExportedTo ?? [])),
+        { Alias = "--export-to", ValueName = "PEERS" }
+            .Stored((Service service) => string.Join(',', service.Peering?.ExportedTo ?? [])),
         new("--import", nameof(ServiceSpec.Import), Text,
             "Forward the service's connections to this service of a peer cluster; '' means no import.")
-        { ValueName = "PEER:NETWORK/SERVICE" },
+        { Alias = "--import-from", ValueName = "PEER:NETWORK/SERVICE" },
         new("--failover", nameof(ServiceSpec.Failover), Text,
             "Peer clusters to fail over to when no local backend is healthy: a comma-separated list, 'nearest', or '' for no failover.")
         { ValueName = "PEERS|nearest", Default = "no failover" },
@@ -51,9 +52,11 @@ public static class ServiceOptions
             "keep to one backend; --all-addresses=false gives them one address for each lookup again.")
             .Stored((Service service) => service.AllAddresses, (service, value) => service with { AllAddresses = value }),
         new SpecOption("--vip", nameof(ServiceSpec.Vip), Address4, "IPv4 address of the service VIP.")
-        { Default = "the next free address in the subnet", IsAllocated = true }.Stored((Service service) => service.Vip4?.ToString()),
+        { Alias = "--service-vip", Default = "the next free address in the subnet", IsAllocated = true }
+            .Stored((Service service) => service.Vip4?.ToString()),
         new SpecOption("--vip6", nameof(ServiceSpec.Vip6), Address6, "IPv6 address of the service VIP.")
-        { Default = "the next free address in the subnet", IsAllocated = true }.Stored((Service service) => service.Vip6?.ToString()),
+        { Alias = "--service-vip6", Default = "the next free address in the subnet", IsAllocated = true }
+            .Stored((Service service) => service.Vip6?.ToString()),
         new SpecOption("--alias", nameof(ServiceSpec.Aliases), List, "Additional DNS name for the service.")
             .Stored((Service service) => service.Aliases.ToList()),
         new SpecOption("--scheduler", nameof(ServiceSpec.Scheduler), Word,

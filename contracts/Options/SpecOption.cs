@@ -52,6 +52,9 @@ public sealed record SpecOption(string Flag, string Property, OptionType Type, s
 
     public bool IsRepeatable => Type is OptionType.List or OptionType.Labels or OptionType.Ports or OptionType.Prefixes;
 
+    /// <summary>A clearer spelling of the flag, which help shows first.</summary>
+    public string? Alias { get; init; }
+
     public OptionUse Use { get; init; }
 
     public bool Required { get; init; }

@@ -64,7 +64,7 @@ public static class VipOptions
             "priority instead of disqualifying the node; ,reverse to invert the condition; ,node=NAME for one node only; " +
             $",interval=DURATION ({Track.IntervalMs / 1000}s if omitted) and ,timeout=DURATION to time a script, where a number without " +
             $"a unit is milliseconds; ,rise=N and ,fall=N for the consecutive results needed ({Track.Rise} if omitted). " +
-            "docs/guides/vip-tracking.md lists the settings of each kind.")
+            "docs/reference/floating-vips.md lists the settings of each kind.")
         { ValueName = "KIND:TARGET" }.Stored((FloatingVip vip) => vip.Tracks.Select(track => track.Spec()).ToList()),
         new SpecOption("--notify", nameof(VipSpec.Notify), List,
             "Program to run on every state change of the floating VIP, or with STATE= only on entering that state. The program receives " +
@@ -105,8 +105,8 @@ public static class VipOptions
             ",priority=N for a rule priority other than 1000.")
         { ValueName = "RULE" }.Stored((FloatingVip vip) => vip.Rules.ToList()),
         SpecOption.Of<FenceProfile>("--profile", nameof(VipCreateRequest.Profile),
-            "Failover time after the holder crashes: at most 4.5 s (default) or 1 s (fast). With fast, a daemon restart or the loss of " +
-            "the etcd leader also interrupts the floating VIP.")
+            "Failover time after the holder crashes: at most 4.5 s (default) or 1 s (fast), unless the managers must also elect a " +
+            "leader. With fast, a daemon restart or the loss of the etcd leader also interrupts the floating VIP.")
             .Stored((FloatingVip vip) => vip.Profile, (vip, value) => vip with { Profile = value }) with { Use = OptionUse.CreateOnly },
         SpecOption.Of<StoreLoss>("--store-loss", nameof(VipCreateRequest.StoreLoss),
             "What the holder does when the managers lose quorum or are unreachable: release the floating VIP, keep it while all other " +

@@ -31,13 +31,22 @@ public abstract record ApiOperation(string Method, string Path, Access Access, s
     /// <summary>What a client asks for: the path and the query, as far as they are filled in.</summary>
     public string Target { get; init; } = Path;
 
+    /// <summary>The ETag that the object must still have; null: any.</summary>
+    public string? IfMatch { get; init; }
+
     /// <summary>Null: no body.</summary>
     public abstract JsonTypeInfo? Request { get; }
 
     /// <summary>Null: not JSON of one type.</summary>
     public abstract JsonTypeInfo? Response { get; }
 
-    public HttpRequestMessage ToRequest(HttpContent? body = null) => new(HttpMethod.Parse(Method), Target) { Content = body };
+    public HttpRequestMessage ToRequest(HttpContent? body = null)
+    {
+        var request = new HttpRequestMessage(HttpMethod.Parse(Method), Target) { Content = body };
+        if (IfMatch is not null)
+            request.Headers.IfMatch.ParseAdd(IfMatch);
+        return request;
+    }
 
     protected static JsonTypeInfo? MetadataOf(Type type) => type == typeof(NoBody) ? null
         : Contexts.Select(context => context().GetTypeInfo(type)).First(metadata => metadata is not null);

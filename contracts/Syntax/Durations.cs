@@ -3,7 +3,9 @@ using System.Text.RegularExpressions;
 
 namespace OverlayNet.Contracts;
 
-/// <summary>Reads and writes durations: <c>500ms</c>, <c>1.5s</c>, <c>1m30s</c>, <c>7d</c>. docs/reference/cli.md describes the syntax.</summary>
+/// <summary>
+/// Reads and writes durations: <c>500ms</c>, <c>1.5s</c>, <c>1m30s</c>, <c>7d</c>. docs/reference/cli.md describes the syntax.
+/// </summary>
 public static partial class Durations
 {
     public static readonly TimeSpan Millisecond = TimeSpan.FromMilliseconds(1), Second = TimeSpan.FromSeconds(1);

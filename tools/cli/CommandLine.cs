@@ -5,6 +5,7 @@ using OverlayNet.Contracts.Input;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Commands;
+using OverlayNet.Tools.Help;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -23,7 +24,7 @@ internal static class CommandLine
             return ExitCodes.BadInput;
         }
         // A shell that asks for suggestions has half a command, which is no mistake.
-        var isQuestion = parsed.Action is HelpWithExamples || args[0].StartsWith("[suggest", StringComparison.Ordinal);
+        var isQuestion = parsed.Action is HelpPage || args[0].StartsWith("[suggest", StringComparison.Ordinal);
         if (!isQuestion && (wrongSwitch ?? ParseComplaint.Of(parsed)) is { } complaint)
         {
             Complain(error, complaint.Message, complaint.Remedy);
@@ -138,7 +139,9 @@ internal static class CommandLine
             ManualCommand.Create(),
         };
         var help = root.Options.OfType<HelpOption>().Single();
-        help.Action = new HelpWithExamples((HelpAction)help.Action!);
+        help.Action = new HelpPage();
+        help.Description = "Show the command's help.";
+        root.Options.OfType<VersionOption>().Single().Description = "Print the version of this command-line tool.";
         // Windows' spellings only clutter what shells offer.
         help.Aliases.Remove("/h");
         help.Aliases.Remove("/?");

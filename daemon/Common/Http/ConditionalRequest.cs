@@ -7,8 +7,6 @@ namespace OverlayNet.Daemon.Http;
 /// <summary>ETag and If-Match (RFC 9110 section 13.1.1). A condition on a write is honoured or refused, never ignored.</summary>
 internal static class ConditionalRequest
 {
-    private const string UnsupportedCode = "unsupported-precondition";
-
     private static readonly Type[] Tagged =
         [typeof(Network), typeof(Service), typeof(Endpoint), typeof(Node), typeof(FloatingVip), typeof(Peer)];
 
@@ -20,7 +18,7 @@ internal static class ConditionalRequest
     {
         if (route.Method != "GET"
             && Array.Find([HeaderNames.IfNoneMatch, HeaderNames.IfUnmodifiedSince], request.Headers.ContainsKey) is { } other)
-            throw Refuse.Invalid(UnsupportedCode, other, request.Headers[other], "this header is not supported",
+            throw Refuse.Invalid(ErrorCodes.UnsupportedPrecondition, other, request.Headers[other], "this header is not supported",
                 "use If-Match with the object's ETag");
         if (!request.Headers.TryGetValue(HeaderNames.IfMatch, out var values))
             return null;
@@ -39,7 +37,7 @@ internal static class ConditionalRequest
     {
         // The client may have its tag from a manager that is ahead of this one.
         if (route.Method != "GET" && call.Services.Registry is { } registry && !await registry.ConfirmAsync(call.Aborted))
-            throw Refuse.Unavailable("the managers have no quorum, so If-Match cannot be checked");
+            throw Refuse.Unavailable("the managers have no quorum, so changes are refused");
         await precondition.RunAsync(() => route.Handle(call));
     }
 
@@ -68,5 +66,5 @@ internal static class ConditionalRequest
     }
 
     public static RegistryException Unsupported(string problem, string remedy) =>
-        Refuse.Invalid(UnsupportedCode, HeaderNames.IfMatch, null, problem, remedy);
+        Refuse.Invalid(ErrorCodes.UnsupportedPrecondition, HeaderNames.IfMatch, null, problem, remedy);
 }

@@ -41,7 +41,7 @@ internal static class Refuse
             $"the name or id matches more than one {kind}: {string.Join(", ", candidates)}", remedy);
 
     public static RegistryException PreconditionFailed(string tags) => Make(
-        StatusCodes.Status412PreconditionFailed, "precondition-failed", "If-Match", tags,
+        StatusCodes.Status412PreconditionFailed, ErrorCodes.PreconditionFailed, "If-Match", tags,
         "the object has changed, or this is not its ETag", "read the object again, review it, and send the ETag of that response");
 
     public static RegistryException NodeUnknown(string nodeId) => Make(

@@ -26,7 +26,8 @@ public sealed partial class ExampleTests
         File.WriteAllText(program, $"#!/bin/sh\nexec '{Path.Combine(Tree.Out, "overlaynet")}' \"$@\"\n");
         File.SetUnixFileMode(program, UnixFileMode.UserRead | UnixFileMode.UserExecute);
 
-        // The user's own program in some of them.
+        // The user's own file and program in some of them.
+        File.WriteAllText($"{directory}/request.json", "{}");
         File.WriteAllText($"{directory}/server", "#!/bin/sh\n");
         File.SetUnixFileMode($"{directory}/server", UnixFileMode.UserRead | UnixFileMode.UserExecute);
 
@@ -62,7 +63,7 @@ public sealed partial class ExampleTests
 
     private static IEnumerable<string> Examples(ClusterNode node, string[] path)
     {
-        var help = node.Cli([.. path, "--help"]).Output.Split('\n');
+        var help = node.Cli([.. path, "--help"]).Output.Split("\n\n");
         foreach (var example in Section(help, Heading))
             yield return example;
         foreach (var command in Section(help, Commands))
@@ -72,10 +73,10 @@ public sealed partial class ExampleTests
         }
     }
 
-    /// <summary>The lines under a heading, each without its margin; a description's further lines are left out.</summary>
-    private static IEnumerable<string> Section(string[] help, string heading) =>
-        help.SkipWhile(line => line != heading).Skip(1).TakeWhile(line => line.Length > 0)
-            .Where(line => line.StartsWith("  ", StringComparison.Ordinal) && line[2] != ' ').Select(line => line.Trim());
+    /// <summary>The lines under the headings that end so, each without its margin.</summary>
+    private static IEnumerable<string> Section(string[] sections, string heading) => sections.Select(section => section.Split('\n'))
+        .Where(lines => lines[0].EndsWith(heading, StringComparison.Ordinal)).SelectMany(lines => lines.Skip(1))
+        .Select(line => line.Trim()).Where(line => line.Length > 0);
 
     /// <summary>Without what an example does with the output: nothing is written into the machine that tests.</summary>
     private static string OneCommand(string example) => example.Split(" > ")[0].Split(" | ")[0];

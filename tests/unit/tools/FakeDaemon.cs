@@ -12,6 +12,7 @@ internal sealed class FakeDaemon : IAsyncDisposable
 {
     private readonly WebApplication _application;
     private readonly ConcurrentDictionary<string, (int Status, string Body)> _answers = new();
+    private readonly ConcurrentQueue<string> _conditionErrors = new();
 
     private FakeDaemon(WebApplication application, string socket)
     {
@@ -23,6 +24,9 @@ internal sealed class FakeDaemon : IAsyncDisposable
 
     /// <summary>"METHOD /path?query" and body, in the order of arrival.</summary>
     public ConcurrentQueue<(string Request, string Body)> Asked { get; } = new();
+
+    /// <summary>The If-Match header of each request that had one.</summary>
+    public ConcurrentQueue<string> Conditions { get; } = new();
 
     public static async Task<FakeDaemon> Start()
     {
@@ -43,6 +47,9 @@ internal sealed class FakeDaemon : IAsyncDisposable
         return this;
     }
 
+    /// <summary>Refuses the next conditional request.</summary>
+    public void RefuseCondition(string code) => _conditionErrors.Enqueue(code);
+
     /// <summary>Runs the program against this daemon.</summary>
     public Task<(int Code, string Output, string Error)> Run(params string[] arguments) => Cli.Run(["--socket", Socket, .. arguments]);
 
@@ -60,6 +67,13 @@ internal sealed class FakeDaemon : IAsyncDisposable
         var (status, body) = _answers.TryGetValue(request, out var answer)
             ? answer
             : (404, $$"""{"code":"not-found","message":"nothing at {{request}}","remedy":"ask for something else"}""");
+        if (context.Request.Headers.IfMatch is [{ } condition])
+        {
+            Conditions.Enqueue(condition);
+            if (_conditionErrors.TryDequeue(out var code))
+                (status, body) = (412, $$"""{"code":"{{code}}","message":"refused"}""");
+        }
+        context.Response.Headers.ETag = $"\"{Asked.Count}\"";
         context.Response.StatusCode = status;
         await context.Response.WriteAsync(body);
     }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.Text.RegularExpressions;
 using OverlayNet.Tools;
+using OverlayNet.Tools.Help;
 using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.UnitTests.Tools;
@@ -67,6 +68,65 @@ public sealed partial class HelpTests
             ? !Regex.IsMatch(one.Option.Description!, unit)
             : TimeOrSize().IsMatch(one.Option.Name) || !Unitless.Contains(one.Option.HelpName)));
     }
+
+    [Fact]
+    public void Every_command_has_an_example() =>
+        AssertNone(Commands().OfType<CliCommand>().Where(command => command is { Hidden: false, Examples: [] })
+            .Select(command => ((Command)command, command)));
+
+    [Fact]
+    public void Long_lists_of_options_are_grouped_by_task() => AssertNone(
+        from command in Commands()
+        from options in HelpGroups.OptionsOf(command)
+        where options.Title == "Other" || (options.Title.Length == 0 && options.Members.Count > HelpGroups.MaxUngroupedOptions)
+        from option in options.Members
+        select (command, option));
+
+    [Fact]
+    public void Help_shows_every_option_and_command_once_and_fits_a_terminal()
+    {
+        foreach (var command in Commands())
+        {
+            using var page = new StringWriter();
+            HelpPage.Write(page, command, 80);
+            var lines = page.ToString().Split('\n').TakeWhile(line => line != "Examples:").ToList();
+
+            var terms = command.Options.Select(HelpText.Syntax)
+                .Concat(command.Subcommands.Where(verb => !verb.Hidden).Select(verb => verb.Name));
+            Assert.All(terms, term => Assert.Single(lines, line => $"{line}  ".StartsWith($"  {term}  ", StringComparison.Ordinal)));
+            Assert.DoesNotContain(lines, line => line.Length > 80 && line.Trim() != HelpText.Usage(command) && line.Trim().Contains(' '));
+        }
+    }
+
+    [Fact]
+    public async Task Common_options_come_first_and_global_ones_last()
+    {
+        var headings = (await Cli.Run("service", "update", "--help")).Output.Split('\n').Where(line => line.EndsWith("Options:")).ToList();
+
+        Assert.Equal(("Common Options:", "Global Options:"), (headings[0], headings[^1]));
+    }
+
+    [Fact]
+    public async Task A_command_that_refuses_a_peer_does_not_offer_one()
+    {
+        Assert.Contains("--peer", (await Cli.Run("service", "wait", "--help")).Output);
+        Assert.DoesNotContain("--peer", (await Cli.Run("service", "rollout", "--help")).Output);
+    }
+
+    [Fact]
+    public void Every_list_of_an_update_command_has_add_and_rm() => AssertNone(Options().Where(one =>
+        one.Command.Name == "update" && one.Option.ValueType.IsArray && !Regex.IsMatch(one.Option.Name, "-(add|rm)$")
+        && one.Command.Options.Count(other => other.Name == $"{one.Option.Name}-add" || other.Name == $"{one.Option.Name}-rm") != 2));
+
+    [Theory]
+    [InlineData("node")]
+    [InlineData("network")]
+    [InlineData("service")]
+    [InlineData("endpoint")]
+    [InlineData("floating-vip")]
+    public void Every_kind_of_object_can_be_filtered_inspected_and_labelled(string kind) => Assert.All(
+        ["ls --filter label=a", "inspect x", "update --label-add a=b --label-rm c x"],
+        line => Assert.Null(ParseComplaint.Of(CommandLine.Root().Parse($"{kind} {line}"))));
 
     private static string? UnitOf(Option option) => Units.GetValueOrDefault(option.HelpName?.Split('|')[^1] ?? "");
 

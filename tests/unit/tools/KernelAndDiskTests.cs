@@ -18,7 +18,7 @@ public sealed class KernelAndDiskTests : IDisposable
         var (code, output, _) = await Cli.Run("status", "--socket", NoSocket, "--state", _state);
 
         Assert.Equal(1, code);
-        Assert.StartsWith("Daemon:   dead\n", output, StringComparison.Ordinal);
+        Assert.Matches("^Verdict: .*\n  - the daemon is dead\n(.*\n)*Daemon:   dead\n", output);
         Assert.Contains("node1 (zz9999aaaa)", output, StringComparison.Ordinal);
         Assert.Contains("42 is the latest known", output, StringComparison.Ordinal);
         Assert.Contains("namespace on-zz9999-app of network app is missing", output, StringComparison.Ordinal);
@@ -73,7 +73,7 @@ public sealed class KernelAndDiskTests : IDisposable
 
         var (_, output, _) = await Cli.Run("status", "--socket", NoSocket, "--state", _state);
 
-        Assert.StartsWith("Daemon:   dead\n", output, StringComparison.Ordinal);
+        Assert.Matches("^Verdict: .*\n  - the daemon is dead\n(.*\n)*Daemon:   dead\n", output);
     }
 
     private void WriteIdentity(string json)

@@ -100,9 +100,12 @@ public sealed class RequestTests
         Assert.Equal("", error);
         Assert.Equal(0, code);
         // Before a drain, the CLI asks which node it is on, to warn when the name means another node's container.
-        string[] expected = command.StartsWith("endpoint drain", StringComparison.Ordinal) ? ["GET /v1/status", request] : [request];
+        string[] expected = command.StartsWith("endpoint drain", StringComparison.Ordinal) ? ["GET /v1/status", request]
+            // It also reads what a new check replaces.
+            : command.StartsWith("service update --health ", StringComparison.Ordinal) ? ["GET /v1/services/web", request]
+            : [request];
         Assert.Equal(expected, daemon.Asked.Select(entry => entry.Request));
-        var asked = daemon.Asked.Last();
+        var asked = daemon.Asked.Last(entry => entry.Request == request);
         if (body.Length == 0)
             Assert.Equal("", asked.Body);
         else

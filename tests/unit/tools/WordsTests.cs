@@ -109,7 +109,7 @@ public sealed class WordsTests
         foreach (var example in examples)
         {
             // The command itself: without what the shell does before and after it.
-            var typed = CliCommand.Typed(example).Split("overlaynet ", 2)[1].Split([" > ", " | ", ")"], StringSplitOptions.None)[0]
+            var typed = CliCommand.Typed(example).Split("overlaynet ", 2)[1].Split([" > ", " < ", " | ", ")"], StringSplitOptions.None)[0]
                 .Replace('\'', '"');
             Assert.True(ParseComplaint.Of(root.Parse(typed)) is not { } complaint, $"{example}: {ParseComplaint.Of(root.Parse(typed))}");
         }

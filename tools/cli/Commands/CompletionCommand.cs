@@ -43,16 +43,16 @@ internal static class CompletionCommand
         complete -c overlaynet -a '(__overlaynet_complete)'
         """;
 
-    public static Command Create() => new CliCommand("completion", "Print a shell completion script.", "completion bash > " +
-        "/etc/bash_completion.d/overlaynet", "completion zsh > \"${fpath[1]}/_overlaynet\"",
-        "completion fish > ~/.config/fish/completions/overlaynet.fish")
+    public static Command Create() => new CliCommand("completion", "Print a shell completion script.", "completion bash")
     {
-        Print("bash", Bash), Print("zsh", Zsh), Print("fish", Fish),
+        Print("bash", Bash, "/etc/bash_completion.d/overlaynet"),
+        Print("zsh", Zsh, "\"${fpath[1]}/_overlaynet\""),
+        Print("fish", Fish, "~/.config/fish/completions/overlaynet.fish"),
     };
 
-    private static CliCommand Print(string name, string script)
+    private static CliCommand Print(string name, string script, string file)
     {
-        var command = new CliCommand(name, $"Print the completion script for {name}.");
+        var command = new CliCommand(name, $"Print the completion script for {name}.", $"completion {name} > {file}");
         command.SetAction(parsed => parsed.InvocationConfiguration.Output.WriteLine(script));
         return command;
     }

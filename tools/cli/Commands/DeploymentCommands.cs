@@ -47,13 +47,11 @@ internal static class DeploymentCommands
         var timeout = Timeout();
         var command = new CliCommand("rollout",
             "Drain a service's backends on this node, run a program that replaces them, and wait until the new ones are healthy.",
-            "service rollout web -- docker compose up -d web") { network, healthy, force, timeout, reference, program };
+            "service rollout web -- docker compose up -d web")
+        { IsLocalOnly = true, Options = { network, healthy, force, timeout }, Arguments = { reference, program } };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var progress = parsed.InvocationConfiguration.Error;
-            if (shell.IsForPeer(parsed))
-                throw new CommandFailure(ExitCodes.BadInput, "--dc: a rollout replaces the containers of the node that it runs on",
-                    "run the command on a node of that data centre, without --dc");
             var (name, onNetwork) = (parsed.GetValue(reference)!, parsed.GetValue(network));
             // Draining a container for one of its services drains it for all.
             var service = (await NamedServices.FindAsync(api, name, onNetwork, cancellation))[0];

@@ -3,6 +3,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Deployment;
+using OverlayNet.Tools.Lists;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -16,9 +17,10 @@ internal static class EndpointCommands
             "Manage endpoints (containers attached to a network).", "endpoint ls --service web", "endpoint drain web1")
         {
             List(shell),
-            Objects.Inspect(shell, "endpoint", EndpointsApi.Objects, "endpoint inspect web1", Network(shell)),
+            Objects.Inspect(shell, "endpoint", EndpointsApi.List, EndpointsApi.Show, "endpoint inspect web1", Network(shell)),
             DrainCommand.Create(shell, Network(shell)),
             State(shell, "activate", EndpointState.Healthy, "Resume sending new connections to drained endpoints."),
+            Update(shell),
             SetWeight(shell),
             SetHealth(shell),
             Check(shell),
@@ -45,42 +47,43 @@ internal static class EndpointCommands
             Description = "Also list the endpoints that hold each node's own address in a network.",
         };
         var command = new CliCommand("ls", "List endpoints.", "endpoint ls", "endpoint ls --service web --json",
-            "endpoint ls --quiet --node node2") { network, service, node, all };
-        var options = new ListOptions(shell, "ID", "NAME", "NETWORK", "SERVICE", "NODE", "ADDRESS", "MAC", "STATE", "WEIGHT");
-        options.AddTo(command);
-        command.Aliases.Add("list");
+            "endpoint ls --filter state=unhealthy --node node2") { network, service, node, all };
+        var options = new ListOptions(shell, command, hasLabels: true,
+            "ID", "NAME", "NETWORK", "SERVICE", "NODE", "ADDRESS", "MAC", "STATE", "WEIGHT");
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var output = parsed.InvocationConfiguration.Output;
-            var body =
-                await api.SendAsync(EndpointsApi.List.With(("network", parsed.GetValue(network)), ("service", parsed.GetValue(service)),
-                ("node", parsed.GetValue(node))), cancellation);
-            if (shell.WantsJson(parsed))
-            {
-                Shell.WriteJson(output, body);
-                return;
-            }
-            var nodes = (await api.CallAsync(NodesApi.List, cancellation)).ToDictionary(n => n.Id);
-            var networks = (await api.CallAsync(NetworksApi.List, cancellation)).ToDictionary(
-                n => n.Id, n => n.Name);
-            var services = (await api.CallAsync(ServicesApi.List, cancellation)).ToDictionary(
-                s => s.Id, s => s.Name);
-            var list = options.List();
-            foreach (var endpoint in ApiClient.Parse(body, OverlayNetJson.Default.ListEndpoint)
-                         .Where(e => e.Kind == EndpointKind.Container || parsed.GetValue(all))
-                         .OrderBy(e => e.Name, StringComparer.Ordinal))
-            {
-                var backend = new Backend(endpoint, nodes.GetValueOrDefault(endpoint.NodeId));
-                list.Add(
-                    endpoint.Id, endpoint.Name, networks.GetValueOrDefault(endpoint.NetworkId, endpoint.NetworkId),
-                    Text.Or(string.Join(", ", endpoint.Served().Select(id => services.GetValueOrDefault(id, id)))),
-                    backend.NodeName, Text.Or(Text.Join(endpoint.Address4, endpoint.Address6)), endpoint.Mac,
-                    RuntimeStates.Display(backend.State, backend.Runtime), Text.Number(endpoint.Weight));
-            }
-            options.Write(parsed, list);
+            var body = await api.SendAsync(EndpointsApi.List.With(
+                ("network", parsed.GetValue(network)), ("service", parsed.GetValue(service)), ("node", parsed.GetValue(node))),
+                    cancellation);
+            await options.WriteAsync(parsed, body, () => RowsAsync(api, ApiClient.Parse(body, OverlayNetJson.Default.ListEndpoint)
+                .Where(endpoint => endpoint.Kind == EndpointKind.Container || parsed.GetValue(all)), cancellation));
         });
         return command;
     }
+
+    private static async Task<IEnumerable<ListRow>> RowsAsync(ApiClient api, IEnumerable<Endpoint> endpoints,
+        CancellationToken cancellation)
+    {
+        var nodes = (await api.CallAsync(NodesApi.List, cancellation)).ToDictionary(n => n.Id);
+        var networks = (await api.CallAsync(NetworksApi.List, cancellation)).ToDictionary(n => n.Id, n => n.Name);
+        var services = (await api.CallAsync(ServicesApi.List, cancellation)).ToDictionary(s => s.Id, s => s.Name);
+        return endpoints.OrderBy(endpoint => endpoint.Name, StringComparer.Ordinal).Select(endpoint =>
+        {
+            var backend = new Backend(endpoint, nodes.GetValueOrDefault(endpoint.NodeId));
+            return new ListRow(endpoint.Labels,
+                endpoint.Id, endpoint.Name, networks.GetValueOrDefault(endpoint.NetworkId, endpoint.NetworkId),
+                Text.Or(string.Join(", ", endpoint.Served().Select(id => services.GetValueOrDefault(id, id)))),
+                backend.NodeName, Text.Or(Text.Join(endpoint.Address4, endpoint.Address6)), endpoint.Mac,
+                RuntimeStates.Display(backend.State, backend.Runtime), Text.Number(endpoint.Weight));
+        });
+    }
+
+    private static CliCommand Update(Shell shell) => Objects.RequireChange(Objects.Update(shell,
+        new CliCommand("update", "Add or remove an endpoint's labels. A container that restarts gets a new endpoint, without them.",
+            "endpoint update --label-add track=canary web1"),
+        "endpoint", EndpointsApi.Objects, EndpointsApi.Update, [],
+        [EditableList.OfLabels<Endpoint, EndpointUpdateRequest>(one => one.Labels, (request, labels) => request with { Labels = labels })],
+        endpoint => endpoint.Name, Network(shell)), "give --label-add or --label-rm");
 
     private static CliCommand State(Shell shell, string verb, EndpointState state, string description)
     {

@@ -21,6 +21,7 @@ internal static class InitCommand
             "Name of this node (a single DNS label). Default: the node.name setting, or the host name.", "NAME");
         var dc = Inputs.Text("--dc",
             "Name of this cluster's data centre (a single DNS label). Default: the node.dc setting, or dc1.", "NAME");
+        dc.Aliases.Add("--dc-name");
         var domain = Inputs.Text("--domain",
             "DNS domain of the cluster. Default: the cluster.domain setting, or overlay.internal.", "DOMAIN");
         var port = Inputs.Number("--port", 1, 65535,
@@ -28,7 +29,7 @@ internal static class InitCommand
                 $"{Defaults.Init.ApiPort}.", "PORT");
         var provisioning = new ProvisioningFlags("any external etcd");
         var command = new CliCommand("init", "Create a new cluster with this node as its first manager.", "init --address 192.0.2.1",
-            "init --address 192.0.2.1 --dc fra --domain corp.internal", "init --if-needed --wait")
+            "init --address 192.0.2.1 --dc-name fra --domain corp.internal", "init --if-needed --wait")
         {
             address, advertised, name, dc, domain, port, provisioning.IfNeeded, provisioning.Wait, provisioning.Timeout,
         };

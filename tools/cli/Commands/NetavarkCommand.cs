@@ -17,7 +17,7 @@ internal static class NetavarkCommand
     public static Command Create(Shell shell)
     {
         var command = new CliCommand("netavark", "Run as a netavark network plugin (called by Podman 5).", "netavark info");
-        var info = new CliCommand("info", "Print the plugin version and the netavark API version.");
+        var info = new CliCommand("info", "Print the plugin version and the netavark API version.", "netavark info");
         info.SetAction(parsed => parsed.InvocationConfiguration.Output.WriteLine(
             new JsonObject
             {
@@ -120,7 +120,7 @@ internal static class NetavarkCommand
         Func<ApiClient, JsonObject, string, CancellationToken, Task<JsonObject?>> act)
     {
         var netns = new Argument<string>("NETNS") { Description = "Path of the container's network namespace." };
-        var command = new CliCommand(name, description);
+        var command = new CliCommand(name, description, $"netavark {name}{(withNetns ? " /run/netns/web1" : "")} < request.json");
         if (withNetns)
             command.Arguments.Add(netns);
         command.SetAction(async (parsed, cancellation) =>

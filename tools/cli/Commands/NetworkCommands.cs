@@ -1,8 +1,8 @@
 using System.CommandLine;
-using System.Globalization;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Lists;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -16,7 +16,7 @@ internal static class NetworkCommands
         {
             Make(shell),
             List(shell),
-            Objects.Inspect(shell, "network", NetworksApi.Objects, "network inspect app"),
+            Objects.Inspect(shell, "network", NetworksApi.List, NetworksApi.Show, "network inspect app"),
             Objects.Remove(shell, "network", NetworksApi.Objects, "Remove networks that have no endpoints or services.", "network rm app"),
             Prune(shell),
             Update(shell),
@@ -40,45 +40,34 @@ internal static class NetworkCommands
         return command;
     }
 
-    private static CliCommand Update(Shell shell)
+    // Without --label: replacing the labels would cut a network off from the Docker network that they name.
+    private static CliCommand Update(Shell shell) => Objects.RequireChange(Objects.Update(shell,
+        new CliCommand("update", "Change a network's encryption or labels.", "network update --encrypted app",
+            "network update --label-add team=shop app"),
+        "network", NetworksApi.Objects, NetworksApi.Update, NetworkOptions.Set.All.Where(option => option.Flag != "--label"),
+        ObjectLists.OfNetworks(), network => network.Id), "give --encrypted or --encrypted=false, --label-add or --label-rm");
+
+    private static CliCommand List(Shell shell)
     {
-        // Without --label: replacing the labels would cut a network off from the Docker network that they name.
-        var command = Objects.Update(shell,
-            new CliCommand("update", "Turn a network's encryption on or off.", "network update --encrypted app"),
-            "network", NetworksApi.List, NetworksApi.Update, NetworkOptions.Set.All.Where(option => option.Flag != "--label"), network =>
-                network.Id);
-        command.Validators.Add(result =>
+        var command = new CliCommand("ls", "List networks.", "network ls", "network ls --filter label=team=shop",
+            "network ls --format '{{.Name}} {{.Subnets}}'");
+        var options = new ListOptions(shell, command, hasLabels: true,
+            "NETWORK ID", "NAME", "VNI", "SUBNETS", "GATEWAYS", "MTU", "INTERNAL", "AGE", "ENCRYPTED");
+        shell.Action(command, async (parsed, api, cancellation) =>
         {
-            if (!command.Options.Any(option => result.GetResult(option) is { Implicit: false }))
-                result.AddError(Inputs.Complaint("no setting to change is given", "give --encrypted or --encrypted=false"));
+            var body = await api.SendAsync(NetworksApi.List, cancellation);
+            await options.WriteAsync(parsed, body,
+                () => ApiClient.Parse(body, OverlayNetJson.Default.ListNetwork).OrderBy(one => one.Name, StringComparer.Ordinal)
+                    .Select(Row));
         });
         return command;
     }
 
-    private static CliCommand List(Shell shell)
-    {
-        var options = new ListOptions(shell, "NETWORK ID", "NAME", "VNI", "SUBNETS", "GATEWAYS", "MTU", "INTERNAL", "AGE", "ENCRYPTED");
-        var command = new CliCommand("ls", "List networks.", "network ls", "network ls --json",
-            "network ls --format '{{.Name}} {{.Subnets}}'");
-        options.AddTo(command);
-        command.Aliases.Add("list");
-        shell.Read(command, _ => NetworksApi.List, (parsed, body) =>
-        {
-            var list = options.List();
-            foreach (var network in ApiClient.Parse(body, OverlayNetJson.Default.ListNetwork).OrderBy(network => network.Name,
-                StringComparer.Ordinal))
-            {
-                list.Add(
-                    network.Id, network.Name, Text.Number(network.Vni), Text.Or(Text.Join(network.Subnet4, network.Subnet6)),
-                    Text.Or(Text.Join(network.Gateway4, network.Gateway6)),
-                    network.Mtu == 0 ? "auto" : Text.Number(network.Mtu), network.Internal.ToString(CultureInfo.InvariantCulture)
-                        .ToLowerInvariant(), Text.Age(network.CreatedAtUnixMs, DateTimeOffset.UtcNow),
-                    network.Encrypted ? "true" : "false");
-            }
-            options.Write(parsed, list);
-        });
-        return command;
-    }
+    private static ListRow Row(Network network) => new(network.Labels,
+        network.Id, network.Name, Text.Number(network.Vni), Text.Or(Text.Join(network.Subnet4, network.Subnet6)),
+        Text.Or(Text.Join(network.Gateway4, network.Gateway6)), network.Mtu == 0 ? "auto" : Text.Number(network.Mtu),
+        network.Internal ? "true" : "false", Text.Age(network.CreatedAtUnixMs, DateTimeOffset.UtcNow),
+            network.Encrypted ? "true" : "false");
 
     private static CliCommand Prune(Shell shell)
     {

@@ -2,6 +2,7 @@ using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Lists;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -13,12 +14,12 @@ internal static class NodeCommands
     public static Command Create(Shell shell) => new CliCommand("node", "Manage the nodes of the cluster.", "node ls", "node drain node2")
     {
         List(shell),
-        Objects.Inspect(shell, "node", NodesApi.Objects, "node inspect node1"),
+        Objects.Inspect(shell, "node", NodesApi.List, NodesApi.Show, "node inspect node1"),
         Availability(shell, "drain", NodeAvailability.Drain,
             "Drain nodes: refuse new endpoints, send no new connections to their backends, and move their floating VIPs away."),
         Availability(shell, "pause", NodeAvailability.Pause, "Pause nodes: refuse new endpoints, but keep existing endpoints in service."),
         Availability(shell, "activate", NodeAvailability.Active, "Return drained or paused nodes to service."),
-        Label(shell),
+        Update(shell),
         Promote(shell),
         Demote(shell),
         Objects.Remove(shell, "node", NodesApi.Objects, "Permanently remove nodes from the cluster.", "node rm node3",
@@ -26,92 +27,68 @@ internal static class NodeCommands
             finish: ManagerChanges.DepartAsync),
     };
 
-    private static CliCommand Label(Shell shell)
+    private static CliCommand Update(Shell shell)
     {
-        var reference = Objects.Reference("NODE", "node", NodesApi.List, shell);
-        var add = Inputs.Labels("--label-add", $"Add a label to the node, or change a label's value. {HelpText.Unchanged}");
-        var remove = Inputs.Texts("--label-rm", $"Remove the label with this key from the node. {HelpText.Unchanged}", "KEY");
-        var command = new CliCommand("update",
-            "Add or remove node labels.", "node update --label-add zone=a node2") { add, remove, reference };
-        shell.Action(command, async (parsed, api, cancellation) =>
-        {
-            var node = parsed.GetValue(reference)!;
-            var labels = (await api.CallAsync(NodesApi.Show.For(node), cancellation)).Labels.ToDictionary();
-            if (parsed.GetValue(remove)?.FirstOrDefault(key => !labels.Remove(key)) is { } unknown)
-                throw new CommandFailure(ExitCodes.BadInput, $"--label-rm '{unknown}': the node has no such label",
-                    "list the node's labels with 'overlaynet node inspect'");
-            foreach (var (key, value) in Inputs.LabelsOf(parsed.GetValue(add)) ?? [])
-                labels[key] = value;
-            var body = await api.SendAsync(NodesApi.Update.For(node), new() { Labels = labels }, cancellation);
-            shell.WriteId(parsed, body, OverlayNetJson.Default.Node, node => node.Name);
-        });
-        return command;
+        var labels = EditableList.OfLabels<Node, NodeUpdateRequest>(node => node.Labels, (request, all) => request with { Labels = all });
+        // The operator sets all labels of a node, overlaynet.gateway too.
+        return Objects.Update(shell, new CliCommand("update", "Add or remove node labels.", "node update --label-add zone=a node2"),
+            "node", NodesApi.Objects, NodesApi.Update, [], [labels with { ReservedPrefix = null }], node => node.Name);
     }
 
     private static CliCommand List(Shell shell)
     {
-        var command = new CliCommand("ls",
-            "List nodes, and show how many manager failures the cluster can tolerate.", "node ls", "node ls --json",
-            "node ls --managers --json");
-        command.Aliases.Add("list");
         var only = new Option<bool>("--managers")
         {
             Description = "List only the managers, with their etcd membership, replication lag and quorum status.",
         };
-        command.Add(only);
-        var options = new ListOptions(shell, "ID", "NAME", "STATE", "AVAILABILITY", "ROLE", "ADDRESS", "DC", "VERSION");
-        options.AddTo(command);
+        var command = new CliCommand("ls", "List nodes, and show how many manager failures the cluster can tolerate.", "node ls",
+            "node ls --filter label=zone=a", "node ls --managers --json") { only };
+        var options = new ListOptions(shell, command, hasLabels: true,
+            "ID", "NAME", "STATE", "AVAILABILITY", "ROLE", "ADDRESS", "DC", "VERSION");
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var output = parsed.InvocationConfiguration.Output;
-            var nodes = await api.SendAsync(NodesApi.List, cancellation);
-            var list = ApiClient.Parse(nodes, OverlayNetJson.Default.ListNode);
-            if (options.IsForScripts(parsed) && !shell.WantsJson(parsed))
-            {
-                options.Write(parsed, Nodes(options, list.Where(node => !parsed.GetValue(only) || node.Role == NodeRole.Manager)));
-                return;
-            }
-            byte[]? managers = null;
-            try
-            {
-                if (parsed.GetValue(only) || (!shell.WantsJson(parsed) && list.Any(node => node.Role == NodeRole.Manager)))
-                    managers = await api.SendAsync(ManagersApi.List, cancellation);
-            }
-            catch (CommandFailure) when (!parsed.GetValue(only))
-            {
-                // It comes from a manager; without one the list of nodes is still worth having.
-            }
-            if (shell.WantsJson(parsed))
-                Shell.WriteJson(output, parsed.GetValue(only) ? managers! : nodes);
-            else
-                Print(output, parsed.InvocationConfiguration.Error, list, Nodes(options, list).Table,
-                    managers is null ? null : ApiClient.Parse(managers, ManagersJson.Default.ManagersReport), parsed.GetValue(only));
+            var (output, onlyManagers, isJson) = (parsed.InvocationConfiguration.Output, parsed.GetValue(only), shell.WantsJson(parsed));
+            if (onlyManagers && options.IsFiltered(parsed))
+                throw new CommandFailure(ExitCodes.BadInput, "--managers and --filter cannot be used together",
+                    "use --filter role=manager");
+            var body = await api.SendAsync(NodesApi.List, cancellation);
+            var nodes = ApiClient.Parse(body, OverlayNetJson.Default.ListNode);
+            var isForScripts = options.IsForScripts(parsed) && !isJson;
+            if (!onlyManagers || isForScripts)
+                await options.WriteAsync(parsed, body, () => nodes.Where(node => !onlyManagers || node.Role == NodeRole.Manager)
+                    .OrderBy(node => node.Name, StringComparer.Ordinal).Select(Row));
+            if (onlyManagers && isJson)
+                Shell.WriteJson(output, await api.SendAsync(ManagersApi.List, cancellation));
+            else if (onlyManagers && !isForScripts)
+                Write(output, await api.CallAsync(ManagersApi.List, cancellation));
+            else if (!isForScripts && !isJson && !options.IsFiltered(parsed) && nodes.Any(node => node.Role == NodeRole.Manager))
+                await AppendManagersAsync(parsed, api, cancellation);
         });
         return command;
     }
 
-    private static Listing Nodes(ListOptions options, IEnumerable<Node> nodes)
+    private static ListRow Row(Node node) => new(node.Labels,
+        node.Id, node.Name, node.Unadmitted ? "unadmitted" : Text.Word(node.State), Text.Word(node.Availability),
+        Text.Role(node.Role, node.Witness), node.Address.ToString(), node.Dc, Text.Or(node.Version));
+
+    private static async Task AppendManagersAsync(ParseResult parsed, ApiClient api, CancellationToken cancellation)
     {
-        var list = options.List();
-        foreach (var node in nodes.OrderBy(node => node.Name, StringComparer.Ordinal))
-            list.Add(node.Id, node.Name, node.Unadmitted ? "unadmitted" : Text.Word(node.State), Text.Word(node.Availability),
-                Text.Role(node.Role, node.Witness), node.Address.ToString(), node.Dc, Text.Or(node.Version));
-        return list;
+        try
+        {
+            var managers = await api.CallAsync(ManagersApi.List, cancellation);
+            parsed.InvocationConfiguration.Output.WriteLine();
+            Write(parsed.InvocationConfiguration.Output, managers);
+        }
+        catch (CommandFailure)
+        {
+            // The report comes from a manager; without one the list of nodes is still worth having.
+            parsed.InvocationConfiguration.Error.WriteLine(
+                "overlaynet: managers unreachable; this node is serving DNS and service VIPs from cached state");
+        }
     }
 
-    private static void Print(TextWriter output, TextWriter error, List<Node> nodes, Table table, ManagersReport? managers,
-        bool onlyManagers)
+    private static void Write(TextWriter output, ManagersReport managers)
     {
-        if (!onlyManagers)
-            table.Write(output);
-        if (managers is null)
-        {
-            if (nodes.Any(node => node.Role == NodeRole.Manager))
-                error.WriteLine("overlaynet: managers unreachable; this node is serving DNS and service VIPs from cached state");
-            return;
-        }
-        if (!onlyManagers)
-            output.WriteLine();
         var list = new Table("MANAGER", "REACHABLE", "STORE", "REVISION", "LAG", "HEARD", "TROUBLE");
         foreach (var manager in managers.Managers)
         {

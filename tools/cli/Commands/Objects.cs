@@ -4,6 +4,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Lists;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -71,24 +72,40 @@ internal static class Objects
     }
 
     /// <summary>Makes a command update an object with declared options.</summary>
-    public static CliCommand Update<T, TRequest>(Shell shell, CliCommand command, string noun, ApiOperation list,
-        ApiOperation<TRequest, T> update, IEnumerable<SpecOption> options, Func<T, string> id, Option<string?>? network = null,
-        Func<TRequest, T, string?>? warning = null, Func<ParseResult, ApiClient, T, CancellationToken, Task>? then = null)
+    public static CliCommand Update<T, TRequest>(Shell shell, CliCommand command, string noun, ObjectOperations routes,
+        ApiOperation<TRequest, T> update, IEnumerable<SpecOption> options, IEnumerable<EditableList<T, TRequest>> lists, Func<T, string> id,
+        Option<string?>? network = null, Func<TRequest, T, string?>? warning = null,
+        Func<ParseResult, ApiClient, T, CancellationToken, Task>? then = null)
         where TRequest : class, new()
     {
-        var reference = Reference(noun.Split(' ')[^1].ToUpperInvariant(), noun, list, shell);
+        var reference = Reference(noun.Split(' ')[^1].ToUpperInvariant(), noun, routes.List, shell);
         if (network is not null)
             command.Options.Add(network);
         var flags = Flags(shell, command, options, update: true);
+        var listFlags = new ListFlags<T, TRequest>(shell, command, lists);
         command.Arguments.Add(reference);
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var request = flags.Fill(new TRequest(), parsed);
-            var body = await api.SendAsync(update.For(parsed.GetValue(reference)!, parsed, network), request, cancellation);
+            var name = parsed.GetValue(reference)!;
+            TRequest Request() => flags.Fill(new TRequest(), parsed);
+            var body = await listFlags.UpdateAsync(parsed, api, routes.Show.For(name, parsed, network), update.For(name, parsed, network),
+                Request, cancellation);
             shell.WriteId(parsed, body, update.Response!, id);
-            if (warning?.Invoke(request, ApiClient.Parse(body, update.Response!)) is { } text)
+            if (warning?.Invoke(Request(), ApiClient.Parse(body, update.Response!)) is { } text)
                 await parsed.InvocationConfiguration.Error.WriteLineAsync($"overlaynet: warning: {text}");
             await (then?.Invoke(parsed, api, ApiClient.Parse(body, update.Response!), cancellation) ?? Task.CompletedTask);
+        });
+        return command;
+    }
+
+    /// <summary>Refuses an update command without any option.</summary>
+    /// <param name="remedy">Names the options.</param>
+    public static CliCommand RequireChange(CliCommand command, string remedy)
+    {
+        command.Validators.Add(result =>
+        {
+            if (!command.Options.Any(option => option.Name != "--network" && result.GetResult(option) is { Implicit: false }))
+                result.AddError(Inputs.Complaint("no setting to change is given", remedy));
         });
         return command;
     }
@@ -102,9 +119,10 @@ internal static class Objects
     }
 
     /// <summary>Prints the objects as a JSON array, as Docker's inspect does.</summary>
-    public static CliCommand Inspect(Shell shell, string noun, ObjectOperations routes, string example, Option<string?>? network = null)
+    public static CliCommand Inspect(Shell shell, string noun, ApiOperation list, ApiOperation show, string example,
+        Option<string?>? network = null)
     {
-        var references = References(noun.ToUpperInvariant(), noun, routes.List, shell);
+        var references = References(noun.Split(' ')[^1].ToUpperInvariant(), noun, list, shell);
         var command = new CliCommand("inspect", $"Show the details of one or more {noun}s as JSON.", example) { references };
         if (network is not null)
             command.Options.Add(network);
@@ -112,7 +130,7 @@ internal static class Objects
         {
             var objects = new List<byte[]>();
             foreach (var reference in parsed.GetValue(references)!)
-                objects.Add(await api.SendAsync(routes.Show.For(reference, parsed, network), cancellation));
+                objects.Add(await api.SendAsync(show.For(reference, parsed, network), cancellation));
             Shell.WriteJson(parsed.InvocationConfiguration.Output, Array(objects));
         });
         return command;

@@ -2,6 +2,7 @@ using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Lists;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -17,6 +18,7 @@ internal static class PeerCommands
             "peer token create --name east") { CreateToken(shell), RevokeToken(shell) },
         Add(shell),
         List(shell),
+        Objects.Inspect(shell, "peer", PeeringApi.List, PeeringApi.Show, "peer inspect west"),
         Update(shell),
         Remove(shell),
     };
@@ -30,8 +32,9 @@ internal static class PeerCommands
             HelpName = "PEERS",
             Required = true,
         };
-        var command = new CliCommand("export",
-            "Export a service to peer clusters.", "service export --to east web") { network, to, reference };
+        var command = new CliCommand("export-to-peer",
+            "Export a service to peer clusters.", "service export-to-peer --to east web") { network, to, reference };
+        command.Aliases.Add("export");
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
             await api.SendAsync(ServicesApi.Update.For(parsed.GetValue(reference)!, parsed, network),
                 new ServiceUpdateRequest { Export = parsed.GetValue(to) }, cancellation),
@@ -49,11 +52,12 @@ internal static class PeerCommands
             "Local network to create the service in. Default: the network with the same name as in the peer cluster.",
             NetworksApi.List, shell);
         var name = Inputs.Text("--name", "Local name of the imported service. Default: SERVICE-PEER, such as web-west.", "NAME");
-        var command = new CliCommand("import",
-            "Import a peer cluster's service and give it a local service VIP.", "service import --network app west:app/web")
+        var command = new CliCommand("import-from-peer",
+            "Import a peer cluster's service and give it a local service VIP.", "service import-from-peer --network app west:app/web")
         {
             network, name, source,
         };
+        command.Aliases.Add("import");
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var import = parsed.GetValue(source)!;
@@ -77,7 +81,7 @@ internal static class PeerCommands
 
     private static Option<string?> Allow() =>
         Inputs.Word("--allow",
-            "Access that the peer cluster gets to this cluster through --dc commands. Default: read.", "none", "read", "manage");
+            "Access that the peer cluster gets to this cluster through --peer commands. Default: read.", "none", "read", "manage");
 
     private static string Allowed(ParseResult parsed, Option<string?> allow) => parsed.GetValue(allow)?.ToLowerInvariant() ?? "read";
 
@@ -116,20 +120,19 @@ internal static class PeerCommands
                 "Unchanged if omitted.",
             "HOST[:PORT]");
         var allow = Inputs.Word("--allow",
-            "Access that the peer cluster gets to this cluster through --dc commands. Unchanged if omitted.", "none", "read", "manage");
+            "Access that the peer cluster gets to this cluster through --peer commands. Unchanged if omitted.", "none", "read", "manage");
         var token = Inputs.Text("--token",
             "Token from 'overlaynet peer token create --renew' in the peer cluster. Replaces the secret in both clusters. " +
                 "Unchanged if omitted.", "TOKEN");
         var command = new CliCommand("update", "Change a peer cluster's address, secret or access level. Imports and exports are kept.",
             "peer update --allow none west") { addresses, allow, token, name };
-        command.Validators.Add(result =>
-        {
-            if (!command.Options.Any(option => result.GetResult(option) is { Implicit: false }))
-                result.AddError(Inputs.Complaint("no setting to change is given", "give --address, --allow or --token"));
-        });
+        var lists = new ListFlags<Peer, PeerUpdateRequest>(shell, command, [EditableList.Of<Peer, PeerUpdateRequest>(
+            "--address", "HOST[:PORT]", ListRules.Hosts, peer => peer.Addresses ?? [], (request, all) =>
+                request with { Addresses = all })]);
+        Objects.RequireChange(command, "give --address, --allow or --token");
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
-            await api.SendAsync(PeeringApi.Update.For(parsed.GetValue(name)!),
-                new PeerUpdateRequest(parsed.GetValue(addresses) switch { null or [] => null, [""] => [], var given => given },
+            await lists.UpdateAsync(parsed, api, PeeringApi.Show.For(parsed.GetValue(name)!), PeeringApi.Update.For(parsed.GetValue(name)!),
+                () => new(parsed.GetValue(addresses) switch { null or [] => null, [""] => [], var given => given },
                     parsed.GetValue(allow)?.ToLowerInvariant(), parsed.GetValue(token)), cancellation),
             OverlayNetJson.Default.Peer, peer => peer.Name));
         return command;
@@ -171,20 +174,18 @@ internal static class PeerCommands
 
     private static CliCommand List(Shell shell)
     {
-        var command = new CliCommand("ls",
-            "List peer clusters, their reachability and the services they export.", "peer ls")
-        { Aliases = { "list" } };
-        shell.Read(command, _ => PeeringApi.List, (parsed, body) =>
+        var command = new CliCommand("ls", "List peer clusters, their reachability and the services they export.", "peer ls");
+        var options = new ListOptions(shell, command, hasLabels: false, "NAME", "MANAGERS", "WAYS", "ALLOWED", "OFFERS", "TROUBLE");
+        shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var table = new Table("NAME", "MANAGERS", "WAYS", "ALLOWED", "OFFERS", "TROUBLE");
-            foreach (var peer in ApiClient.Parse(body, FederationJson.Default.ListPeerReport))
-                table.Add(peer.Name,
-                    peer.Silence is null ? "heard" : $"unreachable for {Text.Age(peer.Silence.SinceUnixMs, DateTimeOffset.UtcNow)}",
-                    Text.Or(string.Join(", ", peer.Ways.Values.CountBy(route => route).Select(route => $"{route.Key}: {route.Value}"))),
-                    peer.Allow,
-                    Text.Or(string.Join(", ", peer.Offers)), Text.Or(peer.Silence?.Reason));
-            table.Write(parsed.InvocationConfiguration.Output);
+            var body = await api.SendAsync(PeeringApi.List, cancellation);
+            await options.WriteAsync(parsed, body, () => ApiClient.Parse(body, FederationJson.Default.ListPeerReport).Select(Row));
         });
         return command;
     }
+
+    private static ListRow Row(PeerReport peer) => new(null, peer.Name,
+        peer.Silence is null ? "heard" : $"unreachable for {Text.Age(peer.Silence.SinceUnixMs, DateTimeOffset.UtcNow)}",
+        Text.Or(string.Join(", ", peer.Ways.Values.CountBy(route => route).Select(route => $"{route.Key}: {route.Value}"))),
+        peer.Allow, Text.Or(string.Join(", ", peer.Offers)), Text.Or(peer.Silence?.Reason));
 }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Lists;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -17,7 +18,7 @@ internal static class ServiceCommands
         Make(shell),
         Update(shell),
         List(shell),
-        Objects.Inspect(shell, "service", ServicesApi.Objects, "service inspect web", Network(shell)),
+        Objects.Inspect(shell, "service", ServicesApi.List, ServicesApi.Show, "service inspect web", Network(shell)),
         Objects.Remove(shell, "service", ServicesApi.Objects, "Remove services.", "service rm web", Network(shell),
             force: "Remove a service even if it has endpoints. The endpoints stay attached to the network."),
         Backends(shell),
@@ -75,56 +76,54 @@ internal static class ServiceCommands
 
     private static CliCommand Update(Shell shell) => Objects.Update(shell,
         new CliCommand("update", "Update a service. Omitted options keep their current values; an empty value ('') clears a list.",
-            "service update --port 80 --port 443 web", "service update --scheduler lc --drain 60 web",
+            "service update --port-add 443 web", "service update --scheduler lc --drain 60 web",
             "service update --backend-add 192.0.2.32:5432 sql"),
-        "service", ServicesApi.List, ServicesApi.Update, ServiceOptions.Set.All, service => service.Id, Network(shell), ServiceWarnings.Of);
+        "service", ServicesApi.Objects, ServicesApi.Update, ServiceOptions.Set.All, ObjectLists.OfServices(), service => service.Id,
+        Network(shell), ServiceWarnings.Of);
 
     private static CliCommand List(Shell shell)
     {
         var network = Objects.ReferenceOption("--network",
             "List only the services of this network. Default: all networks.", NetworksApi.List, shell);
         var command = new CliCommand("ls", "List services.", "service ls", "service ls --network app --json",
-            "service ls --quiet") { network };
-        var options = new ListOptions(shell, "ID", "NAME", "NETWORK", "MODE", "VIP", "PORTS", "BACKENDS", "SCHEDULER");
-        options.AddTo(command);
-        command.Aliases.Add("list");
+            "service ls --filter label=team=shop --quiet") { network };
+        var options = new ListOptions(shell, command, hasLabels: true,
+            "ID", "NAME", "NETWORK", "MODE", "VIP", "PORTS", "BACKENDS", "SCHEDULER");
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var output = parsed.InvocationConfiguration.Output;
             var body = await api.SendAsync(ServicesApi.List.With(("network", parsed.GetValue(network))), cancellation);
-            if (shell.WantsJson(parsed))
-            {
-                Shell.WriteJson(output, body);
-                return;
-            }
-            var networks = (await api.CallAsync(NetworksApi.List, cancellation)).ToDictionary(
-                n => n.Id, n => n.Name);
-            // A peer cluster (--dc) serves these lists, but not its whole snapshot.
-            var snapshot = new RegistrySnapshot
-            {
-                ClusterId = "",
-                ClusterDomain = "",
-                Nodes = await api.CallAsync(NodesApi.List, cancellation),
-                Services = ApiClient.Parse(body, OverlayNetJson.Default.ListService),
-                Endpoints = await api.CallAsync(EndpointsApi.List, cancellation),
-            };
-            var list = options.List();
-            foreach (var backends in ServiceBackends.OfAll(snapshot).OrderBy(one => one.Service.Name, StringComparer.Ordinal))
-            {
-                var service = backends.Service;
-                // Only the daemon knows which of a peer's nodes it cannot reach.
-                var unreachable = service.Peering is not { Imported: true } ? 0
-                    : (await api.CallAsync(ServicesApi.Backends.For(service.Id), cancellation))
-                        .Count(one => one is { Origin: BackendOrigin.Import, State: EndpointState.Unreachable, Weight: > 0 });
-                list.Add(
-                    service.Id, service.Name, networks.GetValueOrDefault(service.NetworkId, service.NetworkId),
-                    Text.Word(service.EndpointMode), Text.Or(Text.Join(service.Vip4, service.Vip6)),
-                    string.Join(", ", service.Ports.Select(Text.Port).Concat(service.ForwardsEveryPort() ? ["all"] : [])),
-                    $"{Math.Max(0, backends.Healthy - unreachable)}/{backends.Total}", service.Scheduler);
-            }
-            options.Write(parsed, list);
+            await options.WriteAsync(parsed, body, () => RowsAsync(api, ApiClient.Parse(body, ServicesApi.List.Response!), cancellation));
         });
         return command;
+    }
+
+    private static async Task<IEnumerable<ListRow>> RowsAsync(ApiClient api, List<Service> services, CancellationToken cancellation)
+    {
+        var networks = (await api.CallAsync(NetworksApi.List, cancellation)).ToDictionary(n => n.Id, n => n.Name);
+        // A peer cluster serves these lists, but not its whole snapshot.
+        var snapshot = new RegistrySnapshot
+        {
+            ClusterId = "",
+            ClusterDomain = "",
+            Nodes = await api.CallAsync(NodesApi.List, cancellation),
+            Services = services,
+            Endpoints = await api.CallAsync(EndpointsApi.List, cancellation),
+        };
+        var rows = new List<ListRow>();
+        foreach (var backends in ServiceBackends.OfAll(snapshot).OrderBy(one => one.Service.Name, StringComparer.Ordinal))
+        {
+            var service = backends.Service;
+            // Only the daemon knows which of a peer's nodes it cannot reach.
+            var unreachable = service.Peering is not { Imported: true } ? 0
+                : (await api.CallAsync(ServicesApi.Backends.For(service.Id), cancellation))
+                    .Count(one => one is { Origin: BackendOrigin.Import, State: EndpointState.Unreachable, Weight: > 0 });
+            rows.Add(new(service.Labels,
+                service.Id, service.Name, networks.GetValueOrDefault(service.NetworkId, service.NetworkId),
+                Text.Word(service.EndpointMode), Text.Or(Text.Join(service.Vip4, service.Vip6)),
+                string.Join(", ", service.Ports.Select(Text.Port).Concat(service.ForwardsEveryPort() ? ["all"] : [])),
+                $"{Math.Max(0, backends.Healthy - unreachable)}/{backends.Total}", service.Scheduler));
+        }
+        return rows;
     }
 
     private static CliCommand Backends(Shell shell)

@@ -9,6 +9,9 @@ internal static class StatusView
 {
     public static void Write(TextWriter output, StatusReport status)
     {
+        foreach (var (index, line) in StatusVerdict.Lines(status).Index())
+            output.WriteLine(index == 0 ? $"{"Verdict:",-10}{line}" : $"  {line}");
+        output.WriteLine();
         Line(output, "Daemon", status.Daemon + (status.Pid is { } pid ? $" (pid {Text.Number(pid)})" : "") +
             (status.Version.Length > 0 ? $", version {status.Version}" : ""));
         Line(output, "Node", status.NodeId is null

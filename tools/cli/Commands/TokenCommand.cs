@@ -83,18 +83,18 @@ internal static class TokenCommand
     private static CliCommand List(Shell shell)
     {
         var command = new CliCommand("ls", "List join tokens without their secrets.", "token ls");
-        command.Aliases.Add("list");
-        shell.Read(command, _ => TokensApi.List, (parsed, body) =>
+        var options = new ListOptions(shell, command, hasLabels: false, "ID", "ROLE", "STATE", "EXPIRES", "ONCE", "USED BY");
+        shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var table = new Table("ID", "ROLE", "STATE", "EXPIRES", "ONCE", "USED BY");
-            foreach (var token in ApiClient.Parse(body, OverlayNetJson.Default.ListTokenInfo))
-                table.Add(token.Id, Text.Word(token.Role), token.State, token.ExpiresAt is { } at
-                    ? $"{at.ToLocalTime():yyyy-MM-dd HH:mm:ss}"
-                    : "when rotated", token.Once ? "yes" : "no", Text.Or(token.UsedBy ?? ""));
-            table.Write(parsed.InvocationConfiguration.Output);
+            var body = await api.SendAsync(TokensApi.List, cancellation);
+            await options.WriteAsync(parsed, body, () => ApiClient.Parse(body, OverlayNetJson.Default.ListTokenInfo).Select(Row));
         });
         return command;
     }
+
+    private static ListRow Row(TokenInfo token) => new(null, token.Id, Text.Word(token.Role), token.State,
+        token.ExpiresAt is { } at ? $"{at.ToLocalTime():yyyy-MM-dd HH:mm:ss}" : "when rotated", token.Once ? "yes" : "no",
+        Text.Or(token.UsedBy ?? ""));
 
     private static CliCommand Revoke(Shell shell)
     {

@@ -4,46 +4,55 @@ using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Lists;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 
-/// <summary><c>overlaynet vip</c>: floating VIPs.</summary>
+/// <summary><c>overlaynet floating-vip</c>: floating VIPs.</summary>
 internal static class VipCommands
 {
     private static readonly TimeSpan MoveTimeout = TimeSpan.FromSeconds(15), ConversionTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     public static Command Create(Shell shell) => new CliCommand(
-        "vip", "Manage floating VIPs: IP addresses that fail over between nodes.",
-        "vip create --address 192.0.2.100/24 --vrid 51 --interface eth0 front", "vip explain front", "vip move front node2")
+        "floating-vip", "Manage floating VIPs: IP addresses that fail over between nodes.",
+        "floating-vip create --address 192.0.2.100/24 --vrid 51 --interface eth0 front", "floating-vip explain front",
+            "floating-vip move front node2")
     {
-        Make(shell),
-        Update(shell),
-        VipListCommand.Create(shell),
-        Explain(shell),
-        Move(shell),
-        Objects.Remove(shell, "floating VIP", VipsApi.Objects, "Remove floating VIPs and release their addresses.", "vip rm front"),
+        Aliases = { "vip" },
+        Subcommands =
+        {
+            Make(shell),
+            Update(shell),
+            VipListCommand.Create(shell),
+            Objects.Inspect(shell, "floating VIP", VipsApi.List, VipsApi.Show, "floating-vip inspect front"),
+            Explain(shell),
+            Move(shell),
+            Objects.Remove(shell, "floating VIP", VipsApi.Objects, "Remove floating VIPs and release their addresses.",
+                "floating-vip rm front"),
+        },
     };
 
     private static CliCommand Make(Shell shell) => Objects.Create(shell,
         new CliCommand("create", "Create a floating VIP.",
-            "vip create --address 192.0.2.100/24 --vrid 51 --interface eth0 front",
-            "vip create --address 192.0.2.100/24 --address 2001:db8::100/64 --vrid 51 --interface eth0 --priority node1=150 --priority " +
-                "node2=100 front",
-            "vip create --address 192.0.2.100/24 --vrid 52 --interface eth0 --service web --port 80 --profile fast web",
-            "vip create --address 192.0.2.101/24 --vrid 53 --interface eth0 --mode vrrp --priority node1=150 --priority node2=100 " +
-                "--advert 100 plain"),
+            "floating-vip create --address 192.0.2.100/24 --vrid 51 --interface eth0 front",
+            "floating-vip create --address 192.0.2.100/24 --address 2001:db8::100/64 --vrid 51 --interface eth0 " +
+                "--priority node1=150 --priority node2=100 front",
+            "floating-vip create --address 192.0.2.100/24 --vrid 52 --interface eth0 --service web --port 80 --profile fast web",
+            "floating-vip create --address 192.0.2.101/24 --vrid 53 --interface eth0 --mode vrrp --priority node1=150 " +
+                "--priority node2=100 --advert 100 plain"),
         "Name of the floating VIP (a single DNS label).", VipsApi.Create, VipOptions.Set,
         name => new VipCreateRequest { Name = name, Vrid = 0, Interface = "" }, vip => vip.Id, then: WarnOfRisksAsync);
 
     private static CliCommand Update(Shell shell) => Objects.Update(shell,
         new CliCommand("update",
             "Update a floating VIP without moving it. Omitted options keep their current values; an empty value ('') clears a setting.",
-            "vip update --priority node1=100 --priority node2=150 front",
-            "vip update --address 192.0.2.100/24 --address 192.0.2.101/24 front", "vip update --track process:haproxy --notify '' front"),
-        "floating VIP", VipsApi.List, VipsApi.Update, VipOptions.Set.All, vip => vip.Id, then: async (parsed, api, vip, cancellation) =>
+            "floating-vip update --priority node1=100 --priority node2=150 front",
+            "floating-vip update --address-add 192.0.2.101/24 front", "floating-vip update --track process:haproxy --notify '' front"),
+        "floating VIP", VipsApi.Objects, VipsApi.Update, VipOptions.Set.All, ObjectLists.OfFloatingVips(), vip => vip.Id,
+        then: async (parsed, api, vip, cancellation) =>
         {
             if (vip.Converted)
                 await AwaitConversionAsync(parsed.InvocationConfiguration.Error, api, vip, cancellation);
@@ -88,8 +97,8 @@ internal static class VipCommands
         var reference = Objects.Reference("VIP", "floating VIP", VipsApi.List, shell);
         reference.Arity = ArgumentArity.ZeroOrOne;
         reference.Description += " Default: all floating VIPs.";
-        var command = new CliCommand("explain", "Explain why this node does or does not hold a floating VIP.", "vip explain front",
-            "vip explain --json") { reference };
+        var command = new CliCommand("explain", "Explain why this node does or does not hold a floating VIP.", "floating-vip explain front",
+            "floating-vip explain --json") { reference };
         shell.Read(command, parsed => VipsApi.Explain.With(("vip", parsed.GetValue(reference))), (parsed, body) =>
         {
             foreach (var vip in ApiClient.Parse(body, OverlayNetJson.Default.ListVipExplanation))
@@ -103,7 +112,7 @@ internal static class VipCommands
         var reference = Objects.Reference("VIP", "floating VIP", VipsApi.List, shell);
         var node = Objects.Reference("NODE", "node", NodesApi.List, shell);
         var command = new CliCommand("move", "Move a floating VIP to a node, which then keeps it regardless of priorities.",
-            "vip move front node2") { reference, node };
+            "floating-vip move front node2") { reference, node };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var target = await api.CallAsync(NodesApi.Show.For(parsed.GetValue(node)!), cancellation);
@@ -124,7 +133,7 @@ internal static class VipCommands
                 if (timeout.IsCancellationRequested)
                     throw new CommandFailure(ExitCodes.Failed,
                         $"node {target.Name} did not take over floating VIP {vip.Name} within {MoveTimeout.TotalSeconds:0} s",
-                        $"run 'overlaynet vip explain {vip.Name}' on {target.Name} and on the current holder");
+                        $"run 'overlaynet floating-vip explain {vip.Name}' on {target.Name} and on the current holder");
                 await Task.Delay(PollInterval, cancellation);
             }
         });
@@ -181,7 +190,4 @@ internal static class VipCommands
     public static string Epoch(long incarnation, long epoch) => string.Create(CultureInfo.InvariantCulture, $"{incarnation}.{epoch}");
 
     private static string Milliseconds(double value) => string.Create(CultureInfo.InvariantCulture, $"{value:0} ms");
-
-    private static T Word<T>(string? word) where T : struct, Enum =>
-        word is null ? default : Enum.Parse<T>(word.Replace("-", "", StringComparison.Ordinal), ignoreCase: true);
 }

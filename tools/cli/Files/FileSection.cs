@@ -23,7 +23,7 @@ internal sealed record FileSection(string Key, string Kind, CliCommand Create, F
         [
             new("networks", "network", Create("network"), request => new WantedObject { Network = (NetworkCreateRequest)request }),
             new("services", "service", Create("service"), request => new WantedObject { Service = (ServiceCreateRequest)request }),
-            new("vips", "vip", Create("vip"), request => new WantedObject { Vip = (VipCreateRequest)request }),
+            new("vips", "vip", Create("floating-vip"), request => new WantedObject { Vip = (VipCreateRequest)request }),
         ];
     }
 

@@ -16,12 +16,14 @@ internal static class FirstWords
         var (before, word, rest) = (words.Take(at), words[at], words.Skip(at + 1).ToList());
         if (word == "help")
             return [.. before, .. rest, "--help"];
-        if (rest is ["help", ..] && root.Subcommands.Any(command => command.Name == word && command.Subcommands.Count > 0))
+        if (rest is ["help", ..] && root.Subcommands.Any(command => IsNamed(command, word) && command.Subcommands.Count > 0))
             return [.. before, word, .. rest.Skip(1), "--help"];
-        if (root.Subcommands.FirstOrDefault(
-            command => command.Name + "s" == word && command.Subcommands.Any(verb => verb.Name == "ls")) is not { } noun)
+        if (word is not [.. var singular, 's'] || root.Subcommands.FirstOrDefault(
+            command => IsNamed(command, singular) && command.Subcommands.Any(verb => verb.Name == "ls")) is not { } noun)
             return words;
         var isList = rest.Count == 0 || (rest[0].StartsWith('-') && rest[0] is not ("-h" or "--help" or "-?"));
         return [.. before, noun.Name, .. isList ? ["ls"] : Array.Empty<string>(), .. rest];
     }
+
+    private static bool IsNamed(Command command, string word) => command.Name == word || command.Aliases.Contains(word);
 }

@@ -7,6 +7,9 @@ internal static class HelpText
 {
     public const string Repeatable = "Repeatable.", Unchanged = "Unchanged if omitted.";
 
+    /// <summary>The first sentence of the description, for lists of commands.</summary>
+    public static string Summary(Command command) => command.Description!.Split(". ")[0].TrimEnd('.') + ".";
+
     /// <summary>For example <c>-f, --file FILE</c>.</summary>
     public static string Syntax(Option option) =>
         string.Join(", ", option.Aliases.Append(option.Name)) + (option.HelpName is { } value ? $" {value}" : "");

@@ -31,9 +31,9 @@ internal static class RemoteCommands
         ["service", "rollout"] => "the program that replaces the containers must run on the node",
         ["import", "keepalived"] => "the command reads the node's host name and ruleset",
         ["capture"] when Given(result, "--read") is not null => null,
-        [] or ["init" or "join" or "leave" or "token" or "ca" or "node" or "network" or "service" or "detach" or "endpoint" or "vip"
-            or "tunnel" or "firewall" or "peer" or "apply" or "export" or "import" or "dns" or "status" or "events" or "backup"
-            or "recover" or "cluster" or "config" or "completion" or "version" or "manual", ..] => null,
+        [] or ["init" or "join" or "leave" or "token" or "ca" or "node" or "network" or "service" or "detach" or "endpoint"
+            or "floating-vip" or "tunnel" or "firewall" or "peer" or "apply" or "export" or "import" or "dns" or "status" or "events"
+            or "backup" or "recover" or "cluster" or "config" or "completion" or "version" or "manual", ..] => null,
         _ => "the command needs direct access to the node's kernel or files",
     };
 

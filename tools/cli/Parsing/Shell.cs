@@ -12,6 +12,7 @@ internal sealed class Shell
 {
     public const string DefaultSocket = "/run/overlaynet/overlaynet.sock";
     public const string SocketVariable = "OVERLAYNET_SOCKET";
+    public const string PeerFlag = "--dc";
 
     public Shell()
     {
@@ -35,7 +36,7 @@ internal sealed class Shell
         Recursive = true,
     };
 
-    private Option<string?> Dc { get; } = new("--dc")
+    private Option<string?> Dc { get; } = new(PeerFlag, "--peer")
     {
         Description = "Run the command in the named peer cluster (data centre). The ls, inspect and backends commands also accept " +
             "'all'. Default: the local cluster.",
@@ -50,11 +51,17 @@ internal sealed class Shell
         return noun;
     }
 
-    public ApiClient Connect(ParseResult parsed, TimeSpan? timeout = null) =>
-        parsed.GetValue(Dc) is var dc && dc is not (DataCentres.All or "")
-        ? new(parsed.GetValue(Socket)!, timeout, dc, Host.RemoteIn(parsed))
-        : throw new CommandFailure(ExitCodes.BadInput, $"--dc '{dc}': this command can run in only one data centre at a time",
-            "give one of the peer names that 'overlaynet peer ls' lists");
+    public ApiClient Connect(ParseResult parsed, TimeSpan? timeout = null)
+    {
+        var (dc, flag) = (parsed.GetValue(Dc), parsed.GetResult(Dc)?.IdentifierToken?.Value);
+        if (dc is not null && parsed.CommandResult.Command is CliCommand { IsLocalOnly: true } command)
+            throw new CommandFailure(ExitCodes.BadInput, $"{flag}: '{ParseComplaint.PathOf(command)}' acts on the node that it runs on",
+                $"run the command on a node of that data centre, without {flag}");
+        if (dc is DataCentres.All or "")
+            throw new CommandFailure(ExitCodes.BadInput, $"{flag} '{dc}': this command can run in only one data centre at a time",
+                "give one of the peer names that 'overlaynet peer ls' lists");
+        return new(parsed.GetValue(Socket)!, timeout, dc, Host.RemoteIn(parsed));
+    }
 
     public bool IsForPeer(ParseResult parsed) => parsed.GetValue(Dc) is not null;
 

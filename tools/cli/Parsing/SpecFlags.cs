@@ -20,6 +20,8 @@ internal sealed class SpecFlags
             .Select(option => (option, FlagOf(option, reference)))];
         foreach (var (option, flag) in All)
         {
+            if (option.Alias is { } alias)
+                flag.Aliases.Add(alias);
             flag.Required = option.Required && !update;
             if (update && option.Opposite is var (name, help))
                 _opposites[option] = new Option<bool?>(name) { Description = help };
@@ -100,7 +102,7 @@ internal sealed class SpecFlags
         if (!_update)
             return $"{option.Help} Default: {option.Default ?? DefaultOf(option)}.";
         var replaces = option is { IsRepeatable: true, Use: OptionUse.CreateAndUpdate, FromFlag: null };
-        return $"{option.Help} {(replaces ? "Replaces the current list. " : "")}{HelpText.Unchanged}";
+        return $"{option.Help} {(replaces ? $"Replaces the current list; see {option.Flag}-add. " : "")}{HelpText.Unchanged}";
     }
 
     private static string DefaultOf(SpecOption option) => option is { Initial: int count, Duration.BareUnit: { } unit }

@@ -71,6 +71,14 @@ internal sealed class ApiClient : IDisposable
     public async Task<TAnswer> CallAsync<TBody, TAnswer>(ApiOperation<TBody, TAnswer> operation, TBody body,
         CancellationToken cancellation) => Parse(await SendAsync(operation, body, cancellation), operation.Response!);
 
+    /// <summary>An object with its ETag, which is null if the daemon sends none.</summary>
+    /// <inheritdoc cref="CallAsync{TAnswer}"/>
+    public async Task<(byte[] Body, string? Tag)> GetTaggedAsync(ApiOperation operation, CancellationToken cancellation)
+    {
+        using var response = await ExchangeAsync(operation, null, HttpCompletionOption.ResponseContentRead, cancellation);
+        return (await response.Content.ReadAsByteArrayAsync(cancellation), response.Headers.ETag?.Tag);
+    }
+
     /// <summary>The answer as it is, with the fields that this program does not know.</summary>
     /// <inheritdoc cref="CallAsync{TAnswer}"/>
     public Task<byte[]> SendAsync(ApiOperation operation, CancellationToken cancellation) => ReadAsync(operation, null, cancellation);

@@ -345,7 +345,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
     }
 
     private static CliCommand CommandOf(string kind, string verb) =>
-        (CliCommand)Root.Subcommands.Single(command => command.Name == kind).Subcommands.Single(command => command.Name == verb);
+        (CliCommand)Root.Parse([kind, verb]).CommandResult.Command;
 
     private static Task Create(ClusterRegistry registry, string kind, string[] flags)
     {
