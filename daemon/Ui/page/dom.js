@@ -30,6 +30,7 @@ function update(parent, wanted) {
     } else if (node.nodeType === Node.TEXT_NODE) {
       if (there.data !== node.data) there.data = node.data;
     } else {
+      if (there.nodeName === 'DETAILS') node.open = there.open;
       for (const name of there.getAttributeNames()) if (!node.hasAttribute(name)) there.removeAttribute(name);
       for (const { name, value } of node.attributes) if (there.getAttribute(name) !== value) there.setAttribute(name, value);
       for (const name of HANDLERS) there[name] = node[name];

@@ -28,11 +28,19 @@ function header(name, heading) {
     h('button', { title: `Sort by ${heading}`, onclick }, heading));
 }
 
-function line(row, columns) {
-  return h('tr', {}, Object.entries(columns).map(([heading, cell]) => {
-    const content = h('div', {}, cell(row) ?? '–');
-    return h('td', { 'data-heading': heading, class: ['', '–'].includes(content.textContent) && 'empty' }, content);
-  }));
+/** @type {(content: Element) => boolean} */
+const isEmpty = content => ['', '–'].includes(content.textContent);
+
+// Leaves out the columns that are empty in every row, unless the table is sorted by one.
+/** @type {(name: string, rows: object[], columns: Record<string, Function>) => Element} */
+function grid(name, rows, columns) {
+  const cells = rows.map(row => new Map(Object.entries(columns).map(([heading, cell]) => [heading, h('div', {}, cell(row) ?? '–')])));
+  const headings = Object.keys(columns)
+    .filter(heading => orders.get(name)?.heading === heading || cells.some(row => !isEmpty(row.get(heading))));
+  return h('table', { class: rows.length === 1 && 'single' },
+    h('thead', {}, h('tr', {}, headings.map(heading => header(name, heading)))),
+    h('tbody', {}, cells.map(row => h('tr', {}, headings.map(heading =>
+      h('td', { 'data-heading': heading, class: isEmpty(row.get(heading)) && 'empty' }, row.get(heading)))))));
 }
 
 // columns: a function of a row for each heading. Only one page of rows is ever in the document.
@@ -44,9 +52,7 @@ export function table(name, rows, columns, whenEmpty = 'None.') {
   const shown = (heading in columns ? sorted(rows, columns[heading], sign) : rows).slice(page * PAGE, (page + 1) * PAGE);
   const turn = (text, to) => h('button', { disabled: to < 0 || to > last, onclick() { pages.set(name, to); changed(); } }, text);
   return h('div', {},
-    h('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': name }, h('table', {},
-      h('thead', {}, h('tr', {}, Object.keys(columns).map(text => header(name, text)))),
-      h('tbody', {}, shown.map(row => line(row, columns))))),
+    h('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': name }, grid(name, shown, columns)),
     last > 0 && h('div', { class: 'controls' }, turn('Previous', page - 1), turn('Next', page + 1),
       `${page * PAGE + 1} to ${page * PAGE + shown.length} of ${rows.length}`));
 }

@@ -2,7 +2,7 @@
 import { report } from './api.js';
 import { cluster } from './cluster.js';
 import { h, changed } from './dom.js';
-import { badge, choice, form, quiet } from './parts.js';
+import { badge, choice, form, long, onDemand, quiet } from './parts.js';
 
 const MOST_BOXES = 12;
 const traces = new Map();
@@ -47,5 +47,5 @@ function boxes(hops) {
 function box(name, hops) {
   const fault = hops.find(hop => !hop.ok);
   return h('div', { class: fault ? 'hop broken' : 'hop' }, fault ? badge(`${name}: failed`, 'bad') : badge(name, 'good'),
-    h('div', {}, (fault ?? hops.at(-1))?.message), fault?.remedy && h('code', {}, fault.remedy));
+    long((fault ?? hops.at(-1))?.message), fault?.remedy && onDemand('Remedy', h('code', {}, fault.remedy)));
 }

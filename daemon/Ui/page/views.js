@@ -3,8 +3,9 @@ import { backendActions, moveAction, nodeAction } from './actions.js';
 import { cluster, examine, watch } from './cluster.js';
 import { h } from './dom.js';
 import { faults, healthColumn, healthLine, healthOf, isStale } from './health.js';
-import { badge, clock, labels, link, list, long, quiet, sparkline, toneOf } from './parts.js';
+import { badge, clock, labels, labelText, link, list, long, onDemand, quiet, sparkline, toneOf } from './parts.js';
 import { sortedBy, table } from './table.js';
+import { tiles } from './tiles.js';
 import { trace } from './trace.js';
 
 const MOST_FINDINGS = 20, VNI_MASK = 0xffffff;
@@ -44,7 +45,7 @@ function checkResult(backend) {
 function findings(all) {
   return h('ul', { class: 'findings' },
     faultsFirst(all, ({ severity }) => severity === 'error').slice(0, MOST_FINDINGS).map(({ severity, object, message, remedy }) =>
-      h('li', {}, badge(severity), ' ', h('strong', {}, object), ': ', message, remedy && h('div', { class: 'quiet' }, remedy))),
+      h('li', {}, badge(severity), ' ', h('strong', {}, object), ': ', message, remedy && onDemand('Remedy', remedy))),
     all.length > MOST_FINDINGS && h('li', {}, `and ${all.length - MOST_FINDINGS} more`));
 }
 
@@ -60,9 +61,9 @@ export function overview() {
     .map(part => ({ severity: 'error', object: `${part.name} on ${status.nodeName}`, message: part.lastError ?? part.detail }));
   return [
     h('h1', {}, 'Overview'),
-    quiet(`Cluster state as seen from ${status.nodeName}. Nodes: ${snapshot.nodes.length}, networks: ${snapshot.networks.length}, `,
-      `services: ${snapshot.services.length}, containers: ${containers(() => true).length}.`),
+    tiles(),
     h('div', { 'aria-live': 'polite' }, findings(failed), faults()),
+    quiet(`As seen from ${status.nodeName}. Networks: ${snapshot.networks.length}, containers: ${containers(() => true).length}.`),
     h('h2', {}, 'Diagnostics (overlaynet doctor)'),
     h('div', { class: 'controls' }, h('button', { onclick: examine, disabled: !doctor }, 'Run checks again'),
       !doctor ? 'Running checks…' : doctor.failure ?? `Checks finished at ${clock(doctor.at)}. Findings: ${doctor.findings.length}`),
@@ -80,7 +81,7 @@ export function overview() {
 // A node or a network, with what is on it.
 export const place = object => [
   h('h1', {}, object.name),
-  quiet(list(addresses(object), `ID ${object.id}`, labels(object))),
+  quiet(list(addresses(object), `ID ${object.id}`, labelText(object))),
   table('Containers', containers(({ nodeId, networkId }) => [nodeId, networkId].includes(object.id)), {
     Container: one => one.name,
     State: one =>
@@ -115,7 +116,7 @@ export function service(one) {
   return [
     h('h1', {}, one.name),
     healthLine(healthOf('service', one)),
-    quiet('Network ', link('networks', find(one.networkId)), ': ', list(addresses(one), ports(one), labels(one),
+    quiet('Network ', link('networks', find(one.networkId)), ': ', list(addresses(one), ports(one), labelText(one),
       one.peering?.remotes.map(remote => `${one.peering.imported ? 'imported from' : 'fails over to'} ${remote.peer}`),
       one.peering?.exportedTo.map(peer => `exported to ${peer}`))),
     table('Backends', faultsFirst(backends, ({ state }) => toneOf(state) === 'bad'), {
@@ -130,9 +131,10 @@ export function service(one) {
       'Health check': checkResult,
       Actions: backend => backendActions(backend, one),
     }, 'No backends.'),
-    quiet('Connection counts include the clients on all nodes',
-      cluster.uncounted.length > 0 && ` except ${list(cluster.uncounted)}, which did not answer`,
-      '. Connections/s leaves out what nftables balances, such as published ports and floating VIPs.'),
+    cluster.uncounted.length > 0
+      && quiet(`Connection counts include the clients on all nodes except ${list(cluster.uncounted)}, which did not answer.`),
+    h('div', { class: 'quiet' }, onDemand('What is counted', 'Connection counts include the clients on all nodes. ',
+      'Connections/s leaves out what nftables balances, such as published ports and floating VIPs.')),
     h('h2', {}, 'Request path'),
     trace(one),
   ];
@@ -151,16 +153,19 @@ export function vips() {
         ? badge(holders(vip).join(', '), holders(vip).length > 1 ? 'bad' : isKnown(vip) ? 'good' : 'warn')
         : holders(vip) ? badge('none') : null,
       Takeover: vip => long(list(here(vip).ownership?.takeoverFailures.map(({ node, reason }) => `failing on ${node}: ${reason}`))),
-      Epoch: vip => here(vip).epoch,
+      'Lease number': vip => here(vip).epoch > 0 ? `${here(vip).incarnation}.${here(vip).epoch}` : null,
       'Lease expires in': vip => here(vip).leaseLeftMs && `${(here(vip).leaseLeftMs / 1000).toFixed(1)} s`,
-      [`State on ${cluster.status.nodeName}`]: vip => long(list(here(vip).state, here(vip).reason, here(vip).alarms)),
+      [`State on ${cluster.status.nodeName}`]: vip => [long(list(here(vip).state, here(vip).reason)), here(vip).alarms?.length > 0
+        && onDemand(h('span', { class: 'warn' }, `Warnings: ${here(vip).alarms.length}`),
+          here(vip).alarms.map(alarm => h('p', {}, alarm)))],
       Actions: vip => vip.mode === 'fenced' && moveAction(vip, here(vip).holder),
-    }, 'No floating VIPs. To create one, see: overlaynet vip create --help'),
+    }, 'No floating VIPs. To create one, see: overlaynet floating-vip create --help'),
     cluster.snapshot.vips.filter(({ id }) => cluster.moves.has(id)).map(vip => [
       h('h2', {}, `Holder history of ${vip.name}`),
-      h('ol', { class: 'way' }, cluster.moves.get(vip.id).map(({ nodeId, epoch, sinceUnixMs }) => h('li', {}, h('div', { class: 'hop' },
-        h('strong', {}, find(nodeId)?.name ?? nodeId),
-        h('div', { class: 'quiet' }, `lease number ${epoch}, since ${clock(sinceUnixMs)}`))))),
+      h('ol', { class: 'way' }, cluster.moves.get(vip.id).map(move => h('li', {}, h('div', { class: 'hop' },
+        h('strong', {}, find(move.nodeId)?.name ?? move.nodeId),
+        h('div', { class: 'quiet' }, `lease number ${move.incarnation}.${move.epoch}`),
+        h('div', { class: 'quiet' }, `since ${clock(move.sinceUnixMs)}`))))),
     ]),
     cluster.snapshot.vips.length > 0
       && [h('h2', {}, 'Floating VIP events'), eventTable(cluster.events.filter(event => event.kind.startsWith('vip')))],
@@ -196,7 +201,7 @@ export const events = () =>
 
 export function search(text) {
   const wanted = text.toLowerCase();
-  const fits = object => list(object.name, object.id, object.mac, object.aliases, addresses(object), labels(object),
+  const fits = object => list(object.name, object.id, object.mac, object.aliases, addresses(object), labelText(object),
     object.backends?.map(({ host }) => host)).toLowerCase().includes(wanted);
   const found = [
     ...['service', 'network', 'node', 'vip'].flatMap(kind =>

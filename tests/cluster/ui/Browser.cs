@@ -42,9 +42,9 @@ public sealed class Browser : IDisposable
 
     public void Type(string selector, string keys) => Send($"/element/{Find(selector)}/value", new JsonObject { ["text"] = keys });
 
-    public void Resize(int width, bool dark)
+    public void Resize(int width, bool dark, int height = 700)
     {
-        DevTools("Emulation.setDeviceMetricsOverride", $$"""{"width": {{width}}, "height": 700, "deviceScaleFactor": 1, "mobile": false}""");
+        DevTools("Emulation.setDeviceMetricsOverride", $$"""{"width": {{width}}, "height": {{height}}, "deviceScaleFactor": 1, "mobile": false}""");
         DevTools("Emulation.setEmulatedMedia", $$"""{"features": [{"name": "prefers-color-scheme", "value": "{{(dark ? "dark" : "light")}}"}]}""");
     }
 

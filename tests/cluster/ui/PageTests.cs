@@ -5,7 +5,7 @@ using OverlayNet.TestHarness.Tunnels;
 
 namespace OverlayNet.ClusterTests.Ui;
 
-/// <summary>The page of <c>overlaynet ui</c>. With OVERLAYNET_SCREENSHOTS=1 the first two tests make the manual's pictures.</summary>
+/// <summary>The page of <c>overlaynet ui</c>.</summary>
 public sealed class PageTests
 {
     private const string Markup = "<img src=x onerror=alert(1)><b>bold", Enter = "\uE007";
@@ -23,7 +23,6 @@ public sealed class PageTests
         web.Clients[0].AskSteadily("http://web/");
         browser.Open(address);
         browser.Until("main", "Checks finished at.*node3.*ready");
-        Picture(browser, "overview");
 
         browser.Click("a[href='#networks']");
         browser.Click("main td a");
@@ -38,7 +37,6 @@ public sealed class PageTests
         browser.Click("dialog [type=submit]");
         browser.Until("td .good", "node2");
         browser.Until(".way", "node2lease number");
-        Picture(browser, "vips");
 
         browser.Click("a[href='#capture']");
         browser.Click("#start");
@@ -65,7 +63,6 @@ public sealed class PageTests
         browser.Until("tr:has(.good)", "web2.*healthy");
         browser.Click("#trace");
         browser.Until(".hop.broken", "web2");
-        Picture(browser, "service");
         web.Backends[2].Remove();
         browser.Until("tr:has(.bad)", "web3.*gone");
 
@@ -110,7 +107,6 @@ public sealed class PageTests
             browser.Until("tbody", order);
         }
         AssertFits();
-        Picture(browser, "phone");
 
         Array.ForEach(backends, backend => backend.Remove());
         foreach (var (view, text) in new[] { ("nodes", "web.*down.*last backend"), ("vips", "front.*down"), ("services", "web.*down") })
@@ -207,11 +203,5 @@ public sealed class PageTests
             [$"--net=/run/netns/{node.Netns}", Path.Combine(Tree.Out, "overlaynet"), "--socket", node.Socket, "ui", .. options]);
         address = Regex.Match(ui.Says("token=").Output, @"http\S+").Value;
         return ui;
-    }
-
-    private static void Picture(Browser browser, string name)
-    {
-        if (Environment.GetEnvironmentVariable("OVERLAYNET_SCREENSHOTS") == "1")
-            File.WriteAllBytes($"{Tree.Root}/docs/images/{name}.png", browser.Screenshot());
     }
 }
