@@ -2,7 +2,7 @@
 #   ./tools/build-deb
 #   docker compose -f docs/examples/compose.yaml up -d
 #   docker compose -f docs/examples/compose.yaml exec overlaynetd overlaynet init
-# docs/start/install.md describes the differences from the package.
+# docs/reference/package.md describes the differences from the package.
 name: overlaynet
 services:
   overlaynetd:

@@ -109,8 +109,8 @@ stage_documentation() {
     tools/packaging/daemon-manual 8 <"$work/help" | gzip -9n >"$share/man/man8/overlaynetd.8.gz"
     tools/packaging/daemon-manual 5 <"$work/help" | gzip -9n >"$share/man/man5/overlaynetd.yaml.5.gz"
     install -D -m 0644 LICENSE "$doc/copyright"
-    install -m 0644 docs/*.md tools/monitoring/* "$doc/"
-    (cd docs && find examples/*/ runbooks -type f -exec install -D -m 0644 {} "$doc/{}" \;)
+    install -m 0644 tools/monitoring/* "$doc/"
+    (cd docs && find . -type f ! -path ./examples/compose.yaml -exec install -D -m 0644 {} "$doc/{}" \;)
 }
 
 prepare_package() {

@@ -69,7 +69,7 @@ public sealed class DaemonOptions
     /// <summary>Every n-th DNS query is logged; 0: none.</summary>
     public int DnsLogEvery { get; set; }
 
-    /// <summary>Whether the kernel answers by itself what it can (see docs/guides/dns.md); never while queries are logged or written to
+    /// <summary>Whether the kernel answers by itself what it can (see docs/reference/dns.md); never while queries are logged or written to
     /// dnstap.</summary>
     public bool DnsInKernel { get; set; } = true;
 

@@ -45,7 +45,7 @@ public static class RequestBody
 
         RegistryException TooLarge() => new(StatusCodes.Status413PayloadTooLarge,
             Error("body-too-large", "body", $"the request exceeds the limit of {max} bytes ({max >> 20} MiB)",
-                "split it into smaller requests; see docs/operate/sizing.md for all limits"));
+                "split it into smaller requests; see docs/reference/limits.md for all limits"));
     }
 
     /// <summary>For a change that takes no body: options sent in one, as by <c>curl -d dry-run=true</c>, must not be ignored.</summary>

@@ -8,7 +8,8 @@ namespace OverlayNet.Daemon.Consul;
 
 /// <summary>
 /// Consul's read API and the agent's registrations, over this node's copy of the registry, on a listener of their own (consul.listen):
-/// clients expect them at the root of a host and port, where paths such as <c>/v1/services</c> are not ours. See docs/guides/consul.md.
+/// clients expect them at the root of a host and port, where paths such as <c>/v1/services</c> are not ours.
+/// See docs/reference/consul-api.md.
 /// </summary>
 /// <param name="runtime">Null: the node has no cluster state yet.</param>
 /// <param name="tokenFile">Null: requests need no token.</param>

@@ -7,7 +7,7 @@ using static OverlayNet.Daemon.Consul.ConsulBody;
 
 namespace OverlayNet.Daemon.Consul;
 
-/// <summary>Checks as Consul's clients register them, in the words of docs/guides/health.md.</summary>
+/// <summary>Checks as Consul's clients register them, in the words of docs/reference/health.md.</summary>
 internal static class ConsulChecks
 {
     private static readonly string[] Scripts = ["Args", "ScriptArgs", "Script"];

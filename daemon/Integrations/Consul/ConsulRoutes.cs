@@ -4,7 +4,7 @@ using static OverlayNet.Daemon.Consul.ReadResult;
 
 namespace OverlayNet.Daemon.Consul;
 
-/// <summary>The part of Consul's HTTP API that a node serves, and the reasons for the rest. See docs/guides/consul.md.</summary>
+/// <summary>The part of Consul's HTTP API that a node serves, and the reasons for the rest. See docs/reference/consul-api.md.</summary>
 internal static class ConsulRoutes
 {
     public static IReadOnlyList<ConsulRoute> All { get; } = [.. AgentReads(), .. CatalogReads(), .. Writes()];
@@ -26,7 +26,7 @@ internal static class ConsulRoutes
         return reason is not null ? new(StatusCodes.Status501NotImplemented, $"OverlayNet {reason}")
             : All.LastOrDefault(route => route.Match(path) is not null) is { } other
                 ? new(StatusCodes.Status405MethodNotAllowed, $"method {method} not allowed; use {other.Method}")
-                : new(StatusCodes.Status404NotFound, "OverlayNet's Consul API has no such route; see docs/guides/consul.md");
+                : new(StatusCodes.Status404NotFound, "OverlayNet's Consul API has no such route; see docs/reference/consul-api.md");
     }
 
     private static IEnumerable<ReadRoute> AgentReads() => new ReadRoute[]

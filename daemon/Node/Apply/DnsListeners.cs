@@ -23,7 +23,7 @@ public sealed record DnsListenAddress(string? NetworkId, string? Netns, IPAddres
 internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper, DnsRedirects redirects, ILogger logger)
 {
     private const string HostServerError = "another DNS server has port 53 on all of the host's addresses; limit it to its own " +
-        "(dnsmasq: bind-interfaces and listen-address; see dns.md), or set dns.addresses to [] and restart overlaynetd";
+        "(dnsmasq: bind-interfaces and listen-address; see docs/reference/dns.md), or set dns.addresses to [] and restart overlaynetd";
 
     private readonly Dictionary<string, (SafeFileHandle Udp, SafeFileHandle Tcp)> _open = [];
     private readonly Dictionary<string, string> _identities = [];

@@ -20,7 +20,7 @@ public static class HealthSpecs
 
     private const string Settings =
         "use one of these setting names: interval, timeout, failures, successes, hold, ramp, panic, shrink, eject, peers, port; " +
-            "for http(s) also method, host, header, status, body, verify; for udp also send, expect (see docs/guides/health.md)";
+            "for http(s) also method, host, header, status, body, verify; for udp also send, expect (see docs/reference/health.md)";
 
     /// <summary>Reads a check, or changes one.</summary>
     /// <param name="words">A check followed by settings, settings alone, or <c>none</c>; null: no change.</param>

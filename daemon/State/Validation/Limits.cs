@@ -1,7 +1,8 @@
 namespace OverlayNet.Daemon.Registry;
 
 /// <summary>
-/// How much a request may bring: every node keeps a copy of what is accepted. All are far above what people use; docs/operate/sizing.md has them.
+/// How much a request may bring: every node keeps a copy of what is accepted.
+/// All are far above what people use; docs/reference/limits.md has them.
 /// What is stored already is not judged by them.
 /// </summary>
 internal static class Limits
@@ -24,7 +25,7 @@ internal static class Limits
     {
         if (count > max)
             throw Refuse.Invalid("over-limit", field, null, $"the request is over the limit of {Names.Text(max)} {unit}",
-                $"use at most {Names.Text(max)}; see docs/operate/sizing.md for all limits");
+                $"use at most {Names.Text(max)}; see docs/reference/limits.md for all limits");
     }
 
     /// <summary>As much of a text as is worth repeating in a refusal.</summary>

@@ -3,7 +3,9 @@ using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Captures;
 
-/// <summary>Every example in docs/operate/capture.md prints the lines that the page shows, apart from their numbers and their order.</summary>
+/// <summary>
+/// Every example of the manual on captures prints the lines that the page shows, apart from their numbers and their order.
+/// </summary>
 public sealed partial class ManualExampleTests
 {
     [Fact]
@@ -19,7 +21,8 @@ public sealed partial class ManualExampleTests
         cluster.AddBackend("web1", node1, "app", "web");
         cluster.Attach("client2", node2, "app").Start("sh", "-c", "while sleep 0.2; do curl -s web; done").Says("web1");
         Wait.Until("the floating VIP answers", () => Commands.In(cluster.Outside, "ping", "-c", "1", "-W", "1", "192.0.2.100").Code == 0);
-        var examples = Example().Matches(File.ReadAllText(Path.Combine(Tree.Root, "docs/operate/capture.md")));
+        var examples = Example().Matches(File.ReadAllText(Path.Combine(Tree.Root, "docs/operate/capture.md"))
+            + File.ReadAllText(Path.Combine(Tree.Root, "docs/reference/capture.md")));
         Assert.True(examples.Count >= 7);
 
         foreach (var groups in examples.Select(example => example.Groups))

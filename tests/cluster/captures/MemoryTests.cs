@@ -6,7 +6,7 @@ namespace OverlayNet.ClusterTests.Captures;
 
 public sealed class MemoryTests(ITestOutputHelper output)
 {
-    // As docs/operate/capture.md states it.
+    // As docs/reference/capture.md states it.
     private const int MaxMegabytes = 400;
 
     // Full segments as fast as possible, then datagrams from more ports than the analysis follows.

@@ -7,7 +7,7 @@ namespace OverlayNet.ClusterTests.Consul;
 
 /// <summary>
 /// Sends the same requests to a Consul agent and to a worker, and compares their HTTP and DNS answers after each. What is left out of the
-/// comparison is listed under "Differences from Consul" in docs/guides/consul.md.
+/// comparison is listed under "Differences from Consul" in docs/reference/consul-api.md.
 /// </summary>
 public sealed class ConsulDifferentialTests
 {

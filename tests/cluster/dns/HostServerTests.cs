@@ -63,7 +63,7 @@ public sealed class HostServerTests
             "--stop-dns-rebind").Says("started");
     }
 
-    private static string Setup(string word) => File.ReadAllText(Path.Combine(Tree.Root, "docs", "dns.md")).Split("```ini\n").Skip(1)
+    private static string Setup(string word) => File.ReadAllText(Path.Combine(Tree.Root, "docs/reference/dns.md")).Split("```ini\n").Skip(1)
         .Select(block => block.Split("```")[0]).Single(block => block.Contains(word, StringComparison.Ordinal));
 
     private static string Dig(ClusterNode node, string server, string name) =>

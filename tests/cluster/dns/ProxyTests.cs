@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Dns;
 
-/// <summary>HAProxy and nginx, with the configurations in docs/guides/dns.md, follow a service from 1 to 60 backends and back.</summary>
+/// <summary>HAProxy and nginx, with the configurations in docs/reference/dns.md, follow a service from 1 to 60 backends and back.</summary>
 public sealed class ProxyTests(ITestOutputHelper output)
 {
     private const int MaxBackends = 60;
@@ -51,7 +51,7 @@ public sealed class ProxyTests(ITestOutputHelper output)
     }
 
     private static string Recipe(string language) =>
-        Regex.Match(File.ReadAllText(Path.Combine(Tree.Root, "docs/guides/dns.md")), $"```{language}\n(.*?)```", RegexOptions.Singleline)
+        Regex.Match(File.ReadAllText(Path.Combine(Tree.Root, "docs/reference/dns.md")), $"```{language}\n(.*?)```", RegexOptions.Singleline)
             .Groups[1].Value;
 
     private static string NginxMain(string directory, string server) => $$"""

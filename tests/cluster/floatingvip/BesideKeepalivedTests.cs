@@ -3,7 +3,7 @@ using OverlayNet.TestHarness.Failover;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 
-/// <summary>How docs/guides/floating-vips.md moves a VIP here from keepalived with its commonest configuration, and back.</summary>
+/// <summary>How docs/migrate/keepalived.md moves a VIP here from keepalived with its commonest configuration, and back.</summary>
 [Collection(Alone.Name)]
 public sealed class BesideKeepalivedTests
 {

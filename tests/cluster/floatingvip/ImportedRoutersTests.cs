@@ -7,7 +7,8 @@ using Xunit.Abstractions;
 namespace OverlayNet.ClusterTests.FloatingVip;
 
 /// <summary>
-/// The move of docs/migrate/README.md with keepalived's own samples: keepalived runs the file, a node runs its import, and keepalived is stopped.
+/// The move of docs/migrate/keepalived.md with keepalived's own samples:
+/// keepalived runs the file, a node runs its import, and keepalived is stopped.
 /// tcpdump says what each of them advertises.
 /// </summary>
 public sealed partial class ImportedRoutersTests(ITestOutputHelper output)

@@ -122,7 +122,8 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
     [Fact]
     public void A_sync_group() => Compare(new(FailsOver, Definition(Check) + SyncGroup, Tracked)
     {
-        // keepalived puts the other member into FAULT at the start without telling its scripts. docs/migrate/README.md lists the difference.
+        // keepalived puts the other member into FAULT at the start without telling its scripts.
+        // docs/reference/imports.md lists the difference.
         ExtraCallOnA = "all|INSTANCE|VI_2|FAULT|150 as root root",
     });
 

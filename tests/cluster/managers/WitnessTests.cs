@@ -44,7 +44,8 @@ public sealed class WitnessTests
         Assert.NotEqual(0, Fetch(WitnessCluster.WitnessAddress).Code);
         Assert.Empty(witness.NetworkNamespaces);
         Assert.Equal("absent", (string?)witness.Get("/v1/vip-explain")[0]!["state"]);
-        // If the registry moved into etcd before the first election ended, no node may take the lease for 10 s (docs/operate/managers.md).
+        // If the registry moved into etcd before the first election ended, no node may take the lease for 10 s
+        // (docs/reference/managers.md).
         Wait.Until("the floating VIP has a holder", () => new[] { witness, first }.All(node =>
             Commands.Run("curl", "-s", "--unix-socket", node.Socket, "http://localhost/v1/health").Output.Contains("held by node")),
             TimeSpan.FromSeconds(40), () => first.Cli("vip", "explain").Output);

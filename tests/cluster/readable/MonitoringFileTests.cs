@@ -51,7 +51,8 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
             .Append((string)dashboard["templating"]!["list"]![1]!["query"]!)
             .Append(string.Join('\n', File.ReadLines(Path.Combine(Monitoring, "overlaynet.rules.yaml"))
                 .Where(line => line.Contains(" expr: ", StringComparison.Ordinal))))
-            .Append(string.Join('\n', File.ReadLines(Path.Combine(Tree.Root, "docs", "metrics.md")).Where(line => line.StartsWith('|'))));
+            .Append(string.Join('\n',
+                File.ReadLines(Path.Combine(Tree.Root, "docs/reference/metrics.md")).Where(line => line.StartsWith('|'))));
 
         var named = texts.SelectMany(text => Metric().Matches(text).Select(match => match.Value)).Distinct().Order(StringComparer.Ordinal)
             .ToList();
@@ -138,7 +139,7 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
     public void The_manual_gives_the_type_and_labels_of_every_exposed_metric()
     {
         var exposed = readable.Ask(readable.Manager, "/metrics").Lines.ToList();
-        var rows = MetricRow().Matches(File.ReadAllText(Path.Combine(Tree.Root, "docs", "metrics.md")))
+        var rows = MetricRow().Matches(File.ReadAllText(Path.Combine(Tree.Root, "docs/reference/metrics.md")))
             .ToDictionary(row => row.Groups["name"].Value);
 
         foreach (var words in exposed.Where(line => line.StartsWith("# TYPE ", StringComparison.Ordinal)).Select(line => line.Split(' ')))

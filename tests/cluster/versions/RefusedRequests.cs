@@ -2,7 +2,9 @@ using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Versions;
 
-/// <summary>The requests and settings that docs/operate/upgrade.md lists, with a manager and a spare node to send them to.</summary>
+/// <summary>
+/// The requests and settings that docs/reference/compatibility.md lists, with a manager and a spare node to send them to.
+/// </summary>
 internal sealed class RefusedRequests : IDisposable
 {
     private const string Register = "service/register";

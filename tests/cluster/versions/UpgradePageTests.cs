@@ -3,7 +3,9 @@ using OverlayNet.TestHarness;
 
 namespace OverlayNet.ClusterTests.Versions;
 
-/// <summary>docs/operate/upgrade.md describes what the programs do. <see cref="EarlierReleaseTests"/> checks what it says of 6af670d.</summary>
+/// <summary>
+/// docs/reference/compatibility.md describes what the programs do. <see cref="EarlierReleaseTests"/> checks what it says of 6af670d.
+/// </summary>
 public sealed partial class UpgradePageTests
 {
     [Fact]
@@ -15,8 +17,9 @@ public sealed partial class UpgradePageTests
 
         Assert.All(sent, request => Assert.True(
             request.Result.Code != 0 && (request.Result.Error + request.Result.Output).Contains(request.Error, StringComparison.Ordinal),
-            $"docs/operate/upgrade.md says that this is refused with '{request.Error}':\n{request.Result}"));
-        var quoted = ErrorColumn().Matches(File.ReadAllText(Path.Combine(Tree.Root, "docs/operate/upgrade.md"))).Select(row => row.Groups[1].Value);
+            $"docs/reference/compatibility.md says that this is refused with '{request.Error}':\n{request.Result}"));
+        var quoted = ErrorColumn().Matches(File.ReadAllText(Path.Combine(Tree.Root, "docs/reference/compatibility.md")))
+            .Select(row => row.Groups[1].Value);
         Assert.Equal(sent.Select(request => request.Error).Distinct().Order(StringComparer.Ordinal), quoted.Order(StringComparer.Ordinal));
     }
 

@@ -66,7 +66,8 @@ public sealed class DaemonTests(ITestOutputHelper output)
         }
 
         Traffic();
-        // The limits of docs/operate/sizing.md. The kernel tells of a lost address; IPVS waits for a comparison, which a slow node puts off.
+        // The limits of docs/reference/limits.md.
+        // The kernel tells of a lost address; IPVS waits for a comparison, which a slow node puts off.
         foreach (var (damage, seconds) in ((string[], int)[])[(["ipvsadm", "-C"], 45), (["ip", "addr", "flush", "dev", "br0"], 5)])
         {
             var clock = Stopwatch.StartNew();

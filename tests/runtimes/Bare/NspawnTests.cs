@@ -4,7 +4,7 @@ using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Bare;
 
-/// <summary>A container of systemd-nspawn with a systemd of its own, attached by its leader as docs/guides/networks.md says.</summary>
+/// <summary>A container of systemd-nspawn with a systemd of its own, attached by its leader as docs/reference/networks.md says.</summary>
 public sealed class NspawnTests(CniCluster world) : IClassFixture<CniCluster>
 {
     [Fact]

@@ -25,11 +25,7 @@ internal static partial class ManualPage
 {
     private const string Fence = "```", Prompt = "$ ";
 
-    /// <summary>The pages that the package carries, and README.</summary>
-    public static IEnumerable<string> All() =>
-        [Path.Combine(Tree.Root, "README.md"),
-            .. Directory.EnumerateFiles(Path.Combine(Tree.Root, "docs"), "*.md").Order(StringComparer.Ordinal),
-            .. Directory.EnumerateFiles(Path.Combine(Tree.Root, "docs", "runbooks"), "*.md").Order(StringComparer.Ordinal)];
+    public static IEnumerable<string> All() => ManualFiles.ForOperators.Select(page => Path.Combine(Tree.Root, page));
 
     public static IReadOnlyList<CodeBlock> Blocks(string file)
     {

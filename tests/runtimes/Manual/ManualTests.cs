@@ -20,11 +20,14 @@ public sealed class ManualTests
     }
 
     [Fact]
-    public void Hosts_of_Debian_12_do_what_the_pages_say() => Type("bookworm");
+    public void Hosts_of_Debian_12_do_what_the_pages_say() => Type("bookworm", Pages.Hosts);
+
+    [Fact]
+    public void Docker_hosts_do_what_the_guides_say() => Type("trixie", [Pages.Hosts[0], .. Pages.Runtimes]);
 
     [Fact]
     [Trait("Category", "Soak")]
-    public void Hosts_of_Debian_13_do_what_the_pages_say() => Type("trixie");
+    public void Hosts_of_Debian_13_do_what_the_pages_say() => Type("trixie", Pages.Hosts);
 
     [Fact]
     public void Two_Docker_hosts_do_what_the_README_says()
@@ -39,7 +42,7 @@ public sealed class ManualTests
         Assert.Empty(hosts.Output.Finish());
     }
 
-    private static void Type(string suite)
+    private static void Type(string suite, PageNotes[] pages)
     {
         using var packages = new BuiltPackages(buildNewer: false);
         using var hosts = new TypedHosts(suite);
@@ -47,9 +50,7 @@ public sealed class ManualTests
         hosts.Bring(packages.Older, "overlaynet_OLDER.deb");
         hosts.Bring(packages.Newer, "overlaynet_NEWER.deb");
         var wrong = new List<string>();
-        if (suite == "trixie")
-            hosts.Bring(Images.Tar(Images.Busybox), "busybox.tar");
-        foreach (var page in suite == "trixie" ? [Pages.Hosts[0], .. Pages.Runtimes, .. Pages.Hosts[1..]] : Pages.Hosts)
+        foreach (var page in pages)
         {
             try
             {
@@ -61,6 +62,11 @@ public sealed class ManualTests
             }
             if (page == Pages.Hosts[0])
                 hosts.KeepSettings();
+            if (page == Pages.Hosts[0] && pages.Contains(Pages.Runtimes[0]))
+            {
+                hosts.Bring(Images.Tar(Images.Busybox), "busybox.tar");
+                hosts.Type(page with { Before = Pages.DockerImages }, []);
+            }
             hosts.CleanUp();
         }
         wrong.AddRange(hosts.Output.Finish());

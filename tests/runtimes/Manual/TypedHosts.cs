@@ -22,7 +22,7 @@ internal sealed class TypedHosts : IDisposable
                 if [[ $line =~ \&(\ +#.*)?$ ]]; then eval "$line" 9<&- &>>background; else eval "$line" 9<&-; fi
                 code=$?
                 # A server that has just been started, and a floating address that rests or has no holder yet, are tried again.
-                [[ $code != 0 && $wanted = done && $line =~ curl|nslookup|overlaynet\ vip ]] || break
+                [[ $code != 0 && $wanted = done && $line =~ curl|nslookup|floating-vip ]] || break
                 sleep 0.2
             done
             [[ $wanted = done && $code = 0 || $wanted = refused && $code != 0 ]] || { echo "exit code $code, wanted: $wanted"; exit 1; }
@@ -38,6 +38,11 @@ internal sealed class TypedHosts : IDisposable
         done
         ip netns ls | grep -v '^on-' | cut -d' ' -f1 | xargs --no-run-if-empty -n 1 ip netns del
         cmp -s settings /etc/overlaynet/overlaynetd.yaml || { cp settings /etc/overlaynet/overlaynetd.yaml; systemctl restart overlaynetd; }
+        """;
+
+    private const string RemoveContainers = """
+        ! command -v docker || docker ps --all --quiet | xargs --no-run-if-empty docker rm --force
+        ! mountpoint /var/lib/containers || podman rm --all --force --time 0
         """;
 
     private readonly Cluster _network = Cluster.Lay(0);
@@ -108,6 +113,7 @@ internal sealed class TypedHosts : IDisposable
 
     public void CleanUp()
     {
+        Parallel.ForEach(_machines, machine => machine.Run(Timeout, "bash", "-c", RemoveContainers).Succeeded());
         foreach (var machine in _machines)
             machine.Run(Timeout, "bash", "-c", $"cd /root\n{Clear}").Succeeded();
     }

@@ -3,7 +3,9 @@ using OverlayNet.TestHarness;
 
 namespace OverlayNet.UnitTests.Promises;
 
-/// <summary>The project references are the architecture (docs/develop/internals/architecture.md): the compiler rejects any other use.</summary>
+/// <summary>
+/// The project references are the architecture (docs/develop/internals/architecture.md): the compiler rejects any other use.
+/// </summary>
 public sealed class ProjectTests
 {
     [Theory]

@@ -8,7 +8,7 @@ public sealed class OperatorPageTests
     private static readonly string[] Sections = ["## Impact", "## Diagnosis", "## Fix"];
 
     public static TheoryData<string> Runbooks =>
-        [.. Directory.GetFiles(Path.Combine(Tree.Root, "docs", "runbooks"), "*.md")
+        [.. Directory.GetFiles(Path.Combine(Tree.Root, "docs", "runbooks"), "*.md").Where(page => Path.GetFileName(page) != "README.md")
             .Select(page => Path.GetRelativePath(Tree.Root, page)).Order(StringComparer.Ordinal)];
 
     [Theory]
@@ -19,6 +19,11 @@ public sealed class OperatorPageTests
 
         Assert.StartsWith("# OverlayNet", title, StringComparison.Ordinal);
     }
+
+    [Theory]
+    [MemberData(nameof(Runbooks))]
+    public void A_runbook_is_in_the_index(string runbook) => Assert.Contains(
+        $"]({Path.GetFileName(runbook)})", File.ReadAllText(Path.Combine(Tree.Root, "docs/runbooks/README.md")), StringComparison.Ordinal);
 
     [Theory]
     [MemberData(nameof(Runbooks))]

@@ -25,21 +25,18 @@ public sealed partial class PlainLanguageTests
             .Where(line => !Comment().IsMatch(line)).SelectMany(line => Quoted().Matches(line)).Select(text => text.Value);
         var monitoring = Directory.GetFiles(Path.Combine(Tree.Root, "tools/monitoring")).SelectMany(File.ReadLines);
 
-        AssertNone(page.Concat(monitoring).Concat(Prose(SearchOption.AllDirectories)).Where(text => HouseTerm().IsMatch(text)));
+        AssertNone(page.Concat(monitoring).Concat(Prose(ManualFiles.All)).Where(text => HouseTerm().IsMatch(text)));
     }
 
     [Fact]
     public void The_manual_says_which_kind_of_VIP_it_means() =>
-        AssertNone(Prose(SearchOption.TopDirectoryOnly).Where(line => BareVip().IsMatch(line)));
+        AssertNone(Prose(ManualFiles.ForOperators).Where(line => BareVip().IsMatch(line)));
 
     private static void AssertNone(IEnumerable<string> found) => Assert.True(!found.Any(), string.Join('\n', found));
 
-    /// <summary>Lines of the README, the runbooks and docs/, without code and link targets.</summary>
-    private static IEnumerable<string> Prose(SearchOption depth) =>
-        Directory.GetFiles(Path.Combine(Tree.Root, "docs"), "*.md", depth)
-            .Union(Directory.GetFiles(Path.Combine(Tree.Root, "docs/runbooks")))
-            .Append(Path.Combine(Tree.Root, "README.md"))
-            .SelectMany(file => Code().Replace(File.ReadAllText(file), "").Split('\n').Select(line => $"{Path.GetFileName(file)} : {line}"));
+    /// <summary>The pages' lines, without code and link targets.</summary>
+    private static IEnumerable<string> Prose(IEnumerable<string> pages) =>
+        pages.SelectMany(page => Code().Replace(ManualFiles.Read(page), "").Split('\n').Select(line => $"{page} : {line}"));
 
     // Released identifiers, such as the runbook kernel-mended and the event kind 'mended', keep their spelling.
     [GeneratedRegex(@"(?<![-_./'\w])(mend(s|ed|ing)?|patience|signs? of life|way (outside|in)|anew|octets?|clear networks?|strangers?"

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using OverlayNet.TestHarness;
 using OverlayNet.Tools;
-using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Help;
 using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.UnitTests.Tools;
@@ -9,10 +9,7 @@ namespace OverlayNet.UnitTests.Tools;
 // Every overlaynet command line that README and manual show is one that the program takes. Nothing is run.
 public sealed partial class ReferencePageTests
 {
-    public static TheoryData<string> Pages =>
-        [.. Directory.GetFiles(Path.Combine(Tree.Root, "docs"), "*.md", SearchOption.AllDirectories)
-            .Append(Path.Combine(Tree.Root, "README.md"))
-            .Select(page => Path.GetRelativePath(Tree.Root, page)).Order(StringComparer.Ordinal)];
+    public static TheoryData<string> Pages => [.. ManualFiles.All];
 
     [Theory]
     [MemberData(nameof(Pages))]
@@ -29,34 +26,16 @@ public sealed partial class ReferencePageTests
                 [.. Word().Matches(Substitution().Replace(line, "1")).Select(word => Quotes().Replace(word.Value, ""))]);
             var isMention = parsed.CommandResult.Tokens.Count == 0
                 && parsed.UnmatchedTokens.Count == 0 && ParseComplaint.PathOf(parsed.CommandResult.Command) == $"overlaynet {line}";
-            if (!isMention && parsed.Action is not HelpWithExamples && ParseComplaint.Of(parsed) is { } complaint)
+            if (!isMention && parsed.Action is not HelpPage && ParseComplaint.Of(parsed) is { } complaint)
                 wrong.Add($"overlaynet {line}: {complaint.Message}");
         }
 
         Assert.True(wrong.Count == 0, $"{page}:\n{string.Join('\n', wrong)}");
     }
 
-    /// <summary>The package brings docs/*.md and the runbooks: these may link to each other only.</summary>
-    [Theory]
-    [MemberData(nameof(Pages))]
-    public void A_link_leads_to_what_whoever_has_the_page_has(string page)
-    {
-        var folder = Path.GetDirectoryName(Path.Combine(Tree.Root, page))!;
-        var isPackaged = IsPackaged(page);
-
-        var dead = Link().Matches(File.ReadAllText(Path.Combine(Tree.Root, page))).Select(link => link.Groups[1].Value)
-            .Where(link => !link.Contains("://", StringComparison.Ordinal))
-            .Where(link => Path.GetFullPath(Path.Combine(folder, link)) is var target
-                && (!Path.Exists(target) || (isPackaged && !IsPackaged(Path.GetRelativePath(Tree.Root, target))))).ToList();
-
-        Assert.Empty(dead);
-    }
-
-    private static bool IsPackaged(string path) => path == "docs/runbooks" || Path.GetDirectoryName(path) is "docs" or "docs/runbooks";
-
     // At the beginning of a line or of inline code, up to two spaces (a comment), a pipe, a redirection, an option in brackets or the
     // code's end.
-    [GeneratedRegex(@"(?:^[ $]*(?:sudo )?|`(?:sudo )?|\$\(|&& (?:sudo )?)overlaynet ((?=[a-z-])(?:'[^'\n]*'|""[^""\n]*""|(?!  )[^'""`|>&;#()[\n])+)", RegexOptions.Multiline)]
+    [GeneratedRegex(@"(?:^[ $]*(?:sudo )?|`(?:sudo )?|\$\(|&& (?:sudo )?)overlaynet ((?=[a-z-])(?:'[^'\n]*'|""[^""\n]*""|(?!  )[^'""`|<>&;#()[\n])+)", RegexOptions.Multiline)]
     private static partial Regex Shown();
 
     [GeneratedRegex(@"(?:'[^']*'|""[^""]*""|[^\s'""])+")]
@@ -64,10 +43,6 @@ public sealed partial class ReferencePageTests
 
     [GeneratedRegex(@"""\$\([^)]*\)""")]
     private static partial Regex Substitution();
-
-    // The file, without a heading's name.
-    [GeneratedRegex(@"\]\(([^)#]+)")]
-    private static partial Regex Link();
 
     [GeneratedRegex(@"['""]")]
     private static partial Regex Quotes();

@@ -8,6 +8,7 @@ using System.Text.RegularExpressions;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.TestHarness;
 using OverlayNet.Tools;
+using OverlayNet.Tools.Help;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -27,39 +28,63 @@ public sealed partial class ReferencePageTests
         ["77", "77000000", "/srv/77.sock", "192.0.2.77", "192.0.2.77:77", "true", "false", "nft", "debug", "77d", "etcd://a:77",
             "http://a:77", "a.example=192.0.2.77", "name77", "keep"];
 
+    private static readonly (string Title, string[] Prefixes)[] Subjects =
+    [
+        ("The node and its cluster", ["state", "socket", "node", "cluster", "listen", "managers", "join", "agent"]),
+        ("Networks and services", ["vxlan", "host", "firewall", "tunnel", "vip"]),
+        ("DNS", ["dns"]),
+        ("Managers", ["manager", "store", "etcd", "backup"]),
+        ("Runtimes and Consul's API", ["docker", "podman", "consul"]),
+        ("Monitoring", ["metrics", "otlp", "log"]),
+    ];
+
     [Fact]
     public void Every_command_is_in_the_manual_as_the_program_has_it()
     {
-        var text = new StringBuilder();
-        var commands = CommandLine.Root().Subcommands.Where(command => !command.Hidden).ToList();
-        text.Append("\n| Command | Description |\n|---|---|\n");
-        foreach (var command in commands)
-            text.Append(CultureInfo.InvariantCulture, $"| {Links([command], Name)} | {Escape(command.Description!)} |\n");
-        foreach (var command in commands)
-            Describe(text, command);
+        var index = new StringBuilder();
+        foreach (var (title, commands) in HelpGroups.CommandsOf(CommandLine.Root()))
+        {
+            var page = $"commands/{title.ToLowerInvariant().Replace(' ', '-')}.md";
+            var heading = $"{title[0]}{title[1..].ToLowerInvariant()} commands";
+            index.Append(CultureInfo.InvariantCulture, $"\n### {heading}\n\n| Command | Description |\n|---|---|\n");
+            var text =
+                new StringBuilder($"# {heading}\n\nThe [command-line reference](../cli.md) has the global options and conventions.\n");
+            foreach (var command in commands)
+            {
+                index.Append(CultureInfo.InvariantCulture,
+                    $"| [{command.Name}]({page}#{command.Name}) | {Escape(HelpText.Summary(command))} |\n");
+                Describe(text, command);
+            }
+            Compare($"docs/reference/{page}", null, text.ToString());
+        }
 
-        Compare("docs/reference/cli.md", "## Every command", text.ToString());
+        Compare("docs/reference/cli.md", "## Every command", index.ToString());
     }
 
     [Fact]
     public void Every_setting_is_in_the_manual_as_the_daemon_has_it()
     {
-        var text = new StringBuilder("\n| Setting | Default | Meaning |\n|---|---|---|\n");
-        foreach (var setting in OptionKeys.All)
+        var text = new StringBuilder();
+        foreach (var (subject, prefixes) in Subjects)
         {
-            var stated = StatedDefault().Match(setting.Meaning);
-            var initial = stated.Success ? Escape(stated.Groups[1].Value) : Initial(setting) is { } value ? Code(value) : "not set";
-            var meaning = (stated.Success ? setting.Meaning[..stated.Index] : setting.Meaning).TrimEnd('.');
-            text.Append(CultureInfo.InvariantCulture, $"| `{setting.Key}` | {initial} | {Escape(meaning)} |\n");
+            text.Append(CultureInfo.InvariantCulture, $"\n### {subject}\n\n| Setting | Default | Meaning |\n|---|---|---|\n");
+            foreach (var setting in OptionKeys.All.Where(setting => prefixes.Contains(setting.Key.Split('.')[0])))
+            {
+                var stated = StatedDefault().Match(setting.Meaning);
+                var initial = stated.Success ? Escape(stated.Groups[1].Value) : Initial(setting) is { } value ? Code(value) : "not set";
+                var meaning = (stated.Success ? setting.Meaning[..stated.Index] : setting.Meaning).TrimEnd('.');
+                text.Append(CultureInfo.InvariantCulture, $"| `{setting.Key}` | {initial} | {Escape(meaning)} |\n");
+            }
         }
 
+        Assert.Empty(OptionKeys.All.Select(setting => setting.Key.Split('.')[0]).Except(Subjects.SelectMany(subject => subject.Prefixes)));
         Compare("docs/reference/settings.md", "## Every setting", text.ToString());
     }
 
     /// <summary>Each command's section is complete in itself, so that a reader can follow a link to it.</summary>
     private static void Describe(StringBuilder text, Command command)
     {
-        var level = command.Parents.Any(parent => parent is RootCommand) ? "###" : "####";
+        var level = command.Parents.Any(parent => parent is RootCommand) ? "##" : "###";
         text.Append(CultureInfo.InvariantCulture, $"\n{level} {Name(command)}\n\n{Escape(command.Description!)}\n");
         text.Append(CultureInfo.InvariantCulture, $"\n```text\nUsage: {HelpText.Usage(command)}\n```\n");
         var verbs = command.Subcommands.Where(verb => !verb.Hidden).ToList();
@@ -68,10 +93,12 @@ public sealed partial class ReferencePageTests
         if (verbs.Count > 0)
             text.Append(CultureInfo.InvariantCulture, $"\nCommands: {Links(verbs, verb => verb.Name)}\n");
 
-        var inherited = command.Parents.OfType<CliCommand>().SelectMany(parent => parent.Options).Where(option => option.Recursive);
-        var options = verbs.Count > 0 ? [] : command.Options.Concat(inherited).Where(option => !option.Hidden).ToList();
         Table(text, "Argument", [.. command.Arguments.Select(argument => (argument.Name, argument.Description!))]);
-        Table(text, "Option", [.. options.Select(option => (HelpText.Syntax(option), HelpText.Meaning(option)))]);
+        var inherited = HelpGroups.InheritedBy(command).Where(option => verbs.Count == 0 && !option.Parents.Any(one => one is RootCommand));
+        var groups = HelpGroups.OptionsOf(command).Append(new("", [.. inherited])).GroupBy(group => group.Title, group => group.Members);
+        foreach (var group in groups)
+            Table(text, group.Key.Length == 0 ? "Option" : $"{group.Key} Option",
+                [.. group.SelectMany(options => options).Select(option => (HelpText.Syntax(option), HelpText.Meaning(option)))]);
 
         if (command is CliCommand { Examples: { Count: > 0 } examples })
             text.Append(CultureInfo.InvariantCulture,
@@ -139,12 +166,13 @@ public sealed partial class ReferencePageTests
         _ => Convert.ToString(value, CultureInfo.InvariantCulture),
     };
 
-    private static void Compare(string page, string heading, string said)
+    /// <param name="heading">The generated text follows it; null: the whole page is generated.</param>
+    private static void Compare(string page, string? heading, string said)
     {
         var path = Path.Combine(Tree.Root, page);
-        var written = File.ReadAllText(path);
-        var place = written.IndexOf($"\n{heading}\n", StringComparison.Ordinal) + heading.Length + 2;
-        Assert.True(place > heading.Length + 2, $"{page} has no heading '{heading}'");
+        var written = File.Exists(path) ? File.ReadAllText(path) : "";
+        var place = heading is null ? 0 : written.IndexOf($"\n{heading}\n", StringComparison.Ordinal) + heading.Length + 2;
+        Assert.True(heading is null || place > heading.Length + 2, $"{page} has no heading '{heading}'");
         if (Environment.GetEnvironmentVariable(Variable) == "1")
         {
             File.WriteAllText(path, written[..place] + said);

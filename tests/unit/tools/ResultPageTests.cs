@@ -6,7 +6,7 @@ namespace OverlayNet.UnitTests.Tools;
 /// <summary>docs/develop/results holds current figures that a reader can reproduce, and no test run adds to it.</summary>
 public sealed class ResultPageTests
 {
-    private static readonly string Folder = Path.Combine(Tree.Root, "docs", "results");
+    private static readonly string Folder = Path.Combine(Tree.Root, "docs", "develop", "results");
 
     public static TheoryData<string> Pages =>
         [.. Directory.GetFiles(Folder).Select(page => Path.GetFileName(page)).Except(["README.md"]).Order(StringComparer.Ordinal)];
@@ -48,12 +48,13 @@ public sealed class ResultPageTests
 
     [Theory]
     [InlineData("floating-vip-faults.md")]
-    [InlineData("../../README.md")]
+    [InlineData("../../../README.md")]
     public void The_fault_runs_are_quoted_with_what_they_covered(string page)
     {
-        var withoutFailover = Regex.Match(Read("floating-vip-faults.md"), @"\n\| 0 \| (\d+) \|").Groups[1].Value;
+        var rows = Regex.Matches(Read("floating-vip-faults.md"), @"^\|[^|]+\|[^|]+\| (\d+) \| (\d+) \|", RegexOptions.Multiline);
+        int Sum(int column) => rows.Sum(row => int.Parse(row.Groups[column].Value));
 
-        Assert.Matches($@"500 runs.*one manager, and {withoutFailover} of the runs \w+ no failover", Read(page));
+        Assert.Contains($"{Sum(1)} runs with random faults and three managers, of which {Sum(2)} forced a failover", Read(page));
     }
 
     // Reference pages, the manual's output and screenshots are regenerated only on request, and never under docs/develop/results.
@@ -63,7 +64,7 @@ public sealed class ResultPageTests
         from file in Directory.EnumerateFiles(Path.Combine(Tree.Root, folder), "*", SearchOption.AllDirectories)
         where !Regex.IsMatch(file, $@"/(bin|obj|__pycache__)/|\.md$|/{nameof(ResultPageTests)}\.cs$")
         from line in File.ReadLines(file)
-        where Regex.IsMatch(line, @"docs\W{1,4}(results|soak)") && !Regex.IsMatch(line, @"^\s*(//|#|<!--)")
+        where Regex.IsMatch(line, @"(docs|develop)\W{1,4}(results|soak)") && !Regex.IsMatch(line, @"^\s*(//|#|<!--)")
         select $"{Path.GetRelativePath(Tree.Root, file)}: {line.Trim()}");
 
     private static string Read(string page) => File.ReadAllText(Path.Combine(Folder, page));

@@ -6,7 +6,7 @@ namespace OverlayNet.Tools.Import.Docker;
 /// <summary>Converts the labels of a Docker network or service.</summary>
 internal static class SourceLabels
 {
-    // The registry's limits (docs/operate/sizing.md), less the two labels that the import and 'apply' add.
+    // The registry's limits (docs/reference/limits.md), less the two labels that the import and 'apply' add.
     private const int MaxKey = 128, MaxValue = 4096, MaxCount = 1022;
 
     public static Dictionary<string, string> Convert(IEnumerable<MapEntry> entries, Imported into)

@@ -135,7 +135,7 @@ public sealed class InputLimitTests : ReaderFixture
 
     [Fact]
     public void The_manual_lists_every_limit() => Assert.All(typeof(InputLimit).GetFields(),
-        one => Assert.Contains($"| {one.GetValue(null)}", File.ReadAllText(Path.Combine(Tree.Root, "docs/operate/sizing.md"))));
+        one => Assert.Contains($"| {one.GetValue(null)}", File.ReadAllText(Path.Combine(Tree.Root, "docs/reference/limits.md"))));
 
     [Theory]
     [InlineData("keepalived", "virtual_server 10.0.0.1 80 {\n", "real_server 10.1.0.1 #\n", "}")]

@@ -287,7 +287,7 @@ public sealed class ChecksTests
     [Fact]
     public void The_manual_describes_every_check()
     {
-        var manual = File.ReadAllText(Path.Combine(Tree.Root, "docs", "doctor.md"));
+        var manual = File.ReadAllText(Path.Combine(Tree.Root, "docs/reference/doctor.md"));
 
         Assert.All(DoctorChecks.All, check => Assert.Contains($"`{check.Id}`", manual));
     }
