@@ -107,7 +107,7 @@ public sealed class ClusterNode
 
     /// <summary>Throws if the command fails. A running daemon's <c>status</c> with a failed part is a result, not a failure.</summary>
     public CommandResult Cli(params IEnumerable<string> arguments) => TryCli(arguments) is var result
-        && arguments.First() == "status" && result.Code == 1 && Regex.IsMatch(result.Output, @"\A\W*[Dd]aemon\W+running")
+        && arguments.First() == "status" && result.Code == 1 && Regex.IsMatch(result.Output, @"(?m)^\W*[Dd]aemon\W+running")
             ? result
             : result.Succeeded();
 

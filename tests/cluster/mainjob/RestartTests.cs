@@ -157,7 +157,7 @@ public sealed class RestartTests(WebCluster web)
             var status = node.TryCli("status", "--state", node.State);
 
             Assert.Equal(1, status.Code);
-            Assert.Contains("dead", status.Lines[0], StringComparison.Ordinal);
+            Assert.Contains("the daemon is dead", status.Lines[1], StringComparison.Ordinal);
             Assert.Contains(netns, status.Output, StringComparison.Ordinal);
             Assert.Contains("web", status.Output, StringComparison.Ordinal);
         }
