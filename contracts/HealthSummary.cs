@@ -106,13 +106,16 @@ public sealed record NodeObservations
     /// <summary>The overlay paths to other nodes that do not work, by <see cref="PathTo"/>.</summary>
     public IReadOnlyList<string>? BrokenPaths { get; init; }
 
+    /// <summary>Those of <see cref="BrokenPaths"/> that still pass small packets.</summary>
+    public IReadOnlyList<string>? SmallPacketPaths { get; init; }
+
     /// <summary>Encrypted networks share one tunnel between two nodes, and the others share another.</summary>
     public static string PathTo(string nodeId, Network network) => $"{(network.Encrypted ? "wireguard" : "vxlan")} {nodeId}";
 
     public bool Equals(NodeObservations? other) => Starting == other?.Starting && AreEqual(FailedParts, other.FailedParts)
         && AreEqual(HeldVips, other.HeldVips) && AreEqual(HeardVips, other.HeardVips) && AreEqual(BrokenPaths, other.BrokenPaths)
         && AreEqual(UnreachablePeerNodes, other.UnreachablePeerNodes) && AreEqual(FailingBackends, other.FailingBackends)
-        && AreEqual(SilentVips, other.SilentVips);
+        && AreEqual(SilentVips, other.SilentVips) && AreEqual(SmallPacketPaths, other.SmallPacketPaths);
 
     public override int GetHashCode() => Starting.GetHashCode();
 

@@ -24,6 +24,9 @@ public sealed record StatusReport
     /// <summary>Ids of the endpoints that are gone from this node, and whose removal waits for a manager; null: none.</summary>
     public IReadOnlyList<string>? PendingRemovals { get; init; }
 
+    /// <summary>From this node's reachability table; null: every probed path works.</summary>
+    public IReadOnlyList<BrokenPath>? BrokenPaths { get; init; }
+
     /// <summary>In the answer to a join: why the node may not work.</summary>
     public Finding? Warning { get; init; }
     public NodeRole? Role { get; init; }
