@@ -50,6 +50,10 @@ internal sealed record UpstreamQuery(byte[] Name, RrType Type, bool DnssecOk, bo
             if (name[i] is >= (byte)'a' and <= (byte)'z' && (coins[i] & 1) != 0)
                 name[i] ^= 0x20;
         }
+
+        // A short name may draw no capital at all, and would be asked without the guard.
+        if (!name.ContainsAnyInRange((byte)'A', (byte)'Z') && name.IndexOfAnyInRange((byte)'a', (byte)'z') is >= 0 and var first)
+            name[first] ^= 0x20;
     }
 
     public bool Equals(UpstreamQuery? other) =>
