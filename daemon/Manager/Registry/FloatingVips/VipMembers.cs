@@ -11,7 +11,8 @@ internal static class VipMembers
     {
         if (isNew || spec.Priorities is not null)
             vip = WithPriorities(snapshot, vip, spec.Priorities ?? []);
-        else if (spec.NodeLabels is not null && vip.Priority == 0)
+        // A priority that followed from the labels follows their change too: removing them must not admit every node.
+        else if (spec.NodeLabels is not null && (vip.Priority == 0 || vip.Priority == DefaultPriority(snapshot.Vips[vip.Id])))
             vip = vip with { Priority = DefaultPriority(vip) };
         if (isNew || (spec.Priorities ?? spec.NodeLabels ?? (object?)spec.EqualPriorities) is not null)
             CheckTies(snapshot, vip);
