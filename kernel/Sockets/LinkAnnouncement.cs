@@ -34,7 +34,7 @@ public static class LinkAnnouncement
         return NeighbourDiscovery(Solicitation, 0, source, new IPAddress(group), address, mac);
     }
 
-    private static byte[] ArpRequest(IPAddress sender, IPAddress address, MacAddress mac)
+    public static byte[] ArpRequest(IPAddress sender, IPAddress address, MacAddress mac)
     {
         var frame = Frame(new MacAddress(0xffffffffffff), mac, EtherTypeArp, 28);
         var arp = frame.AsSpan(EthernetHeader);

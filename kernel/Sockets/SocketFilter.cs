@@ -13,6 +13,14 @@ public static class SocketFilter
     /// <summary>Passes nothing: for sockets that only send.</summary>
     public static SocketFilterInstruction[] Nothing { get; } = [new(Return, 0, 0, 0)];
 
+    /// <summary>Passes packets that have all these bytes.</summary>
+    public static SocketFilterInstruction[] Bytes(params (uint Offset, byte Value)[] bytes) =>
+    [
+        .. bytes.SelectMany(SocketFilterInstruction[] (one, index) =>
+            [new(LoadAbsolute, 0, 0, one.Offset), new(JumpEqual, 0, (byte)((2 * (bytes.Length - index)) - 1), one.Value)]),
+        new(Return, 0, 0, Whole), new(Return, 0, 0, 0),
+    ];
+
     /// <summary>Passes datagrams whose payload has this byte at this offset.</summary>
     /// <param name="ip4">The socket is an IPv4 raw socket, so the header (with options) comes first.</param>
     public static SocketFilterInstruction[] PayloadByte(bool ip4, uint offset, byte value)
