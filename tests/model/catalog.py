@@ -6,7 +6,7 @@ from . import routes
 from .checks import cleanliness, continuity, convergence, dns, isolation, ownership, readiness, routing, truthfulness, udp_flows
 from .checks.floating_vips import Holders
 from .checks.health_summary import HealthSummary
-from .operations import containers, daemons, docker, firewall, floating_vips, lifecycle, networks, services
+from .operations import containers, daemons, docker, firewall, floating_vips, lifecycle, networks, partitions, services
 from .operations.base import Operation
 
 
@@ -66,6 +66,8 @@ OPERATIONS = {
     'floating-unicast': Entry(8, floating_vips.ToggleUnicast()),
     'floating-check-fails': Entry(5, floating_vips.SetCheck(passes=False)),
     'floating-check-passes': Entry(10, floating_vips.SetCheck(passes=True)),
+    'partition': Entry(30, partitions.Partition(with_quorum=True)),
+    'partition-without-quorum': Entry(30, partitions.Partition(with_quorum=False)),
 }
 
 # They are on only with --lifecycle. They take too long to be left to chance, so the generator takes them in turns.
@@ -111,6 +113,9 @@ NEED_DOCKER = {name for name in OPERATIONS if name.startswith('docker-')}
 
 # They are on only with --floating-vips.
 FLOATING = {name for name in OPERATIONS if name.startswith('floating-')}
+
+# They are on only with --enable, because each takes 20 s.
+PARTITIONS = {'partition', 'partition-without-quorum'}
 
 # They are on only with --enable, on a kernel that has IPVS.
 NEED_IPVS = {'service-balancer-ipvs'}

@@ -8,7 +8,7 @@ from pathlib import Path
 from .docker import Docker
 from .errors import Violation
 from .programs import concurrently, require, run
-from .state import EXTERNAL_BACKENDS, OUTSIDE, OUTSIDE_ADDRESSES, node_namespace
+from .state import EXTERNAL_BACKENDS, OUTSIDE, OUTSIDE_ADDRESSES, node_address, node_namespace
 from .traffic import Traffic
 
 TREE = Path(__file__).resolve().parents[2]
@@ -154,6 +154,13 @@ class Cluster:
             if time.monotonic() > deadline:
                 raise Violation('saved-rules', [f'node{node} does not repair its rules after a reload'])
             time.sleep(0.05)
+
+    def drop_vxlan(self, node, senders):
+        """Replaces the list of nodes whose VXLAN packets a node drops."""
+        rules = ''.join(f'ip saddr {node_address(sender)} udp dport 4789 drop; ' for sender in senders)
+        table = f'table ip partition {{ chain in {{ type filter hook prerouting priority -400; {rules}}}; }}' if senders else ''
+        require(run('nsenter', f'--net=/run/netns/{self.prefix}{node_namespace(node)}', 'nft',
+                    f'add table ip partition; delete table ip partition; {table}'))
 
     def _own_findings(self, node):
         answer = run('curl', '-sSf', '--unix-socket', self.node_file(node, 'api.sock'), 'http://localhost/v1/doctor')

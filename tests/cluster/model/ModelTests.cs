@@ -40,6 +40,18 @@ public sealed class ModelTests(ITestOutputHelper output)
         Run(TimeSpan.FromMinutes(45), "--floating-vips", "--duration", "1800", "--min-count", "5", "--quiet");
 
     [Fact]
+    public void Clients_that_can_reach_some_backend_get_only_answers_during_partitions_of_the_overlay()
+    {
+        var steps = Run(TimeSpan.FromMinutes(10), [.. Partitions, "--seed", "59", "--steps", "42"]);
+        Assert.All(["partition", "partition-without-quorum"], name => Assert.Contains($" {name} ", steps, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void Half_an_hour_with_partitions_of_the_overlay_agrees_with_the_model() =>
+        Run(TimeSpan.FromMinutes(45), [.. Partitions, "--duration", "1800", "--min-count", "5", "--quiet"]);
+
+    [Fact]
     public void A_longer_sequence_agrees_with_the_model() => RunLonger("14");
 
     [Theory]
@@ -65,6 +77,8 @@ public sealed class ModelTests(ITestOutputHelper output)
     [InlineData("3")]
     public void Half_an_hour_of_outages_rollbacks_and_restores_agrees_with_the_model(string managers) =>
         Run(TimeSpan.FromMinutes(75), "--lifecycle", managers, "--duration", "1800", "--min-count", "5", "--quiet");
+
+    private static string[] Partitions => ["--enable", "partition", "--enable", "partition-without-quorum"];
 
     private void RunLonger(string seed) => Run(TimeSpan.FromMinutes(10), "--seed", seed, "--steps", "80");
 
