@@ -74,19 +74,16 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
         further is null || endpoint.State is EndpointState.Draining or EndpointState.Maintenance ? endpoint.State : further.State;
 
     /// <summary>What the container's runtime reports; it applies to all services of the container.</summary>
-    public RuntimeState Runtime { get; } = RuntimeStates.Of(endpoint, node);
+    public RuntimeState Runtime { get; private init; } = RuntimeStates.Of(endpoint, node);
+
+    /// <summary>How well one node reaches it; see <see cref="AsObserved"/>. In the registry's view, every backend is reached.</summary>
+    public PathState Path { get; private init; }
 
     /// <summary>
     /// <see cref="StoredState"/> combined with <see cref="Runtime"/>, which can only take traffic away. A stopping or paused container is
     /// draining, so that its open connections go on.
     /// </summary>
-    public EndpointState State => (StoredState, Runtime) switch
-    {
-        (not (EndpointState.Healthy or EndpointState.Recovering or EndpointState.Unhealthy), _) or (_, RuntimeState.Running) => StoredState,
-        (_, RuntimeState.Starting) => EndpointState.Starting,
-        (_, RuntimeState.Unhealthy) => EndpointState.Unhealthy,
-        _ => EndpointState.Draining,
-    };
+    public EndpointState State => ObservedState ?? Combine(StoredState, Runtime);
     public long StateSinceUnixMs => further?.State == StoredState ? further.StateSinceUnixMs : endpoint.StateSinceUnixMs;
     public int RampEighths => further?.RampEighths ?? endpoint.RampEighths;
 
@@ -117,17 +114,42 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
     /// <summary>An operator has taken it out of service: drained, in maintenance, at weight 0 or on a drained node.</summary>
     public bool IsDrained => Weight == 0 || IsNodeDrained || StoredState is EndpointState.Draining or EndpointState.Maintenance;
 
+    private EndpointState? ObservedState { get; init; }
+
     private bool IsNodeDrained => node?.Availability == NodeAvailability.Drain;
 
     /// <summary>A container as a backend of each of its services, in order.</summary>
     public static IEnumerable<Backend> AllOf(Endpoint container, Node? node) =>
         [new(container, node), .. container.FurtherServices.Select(further => new Backend(container, node, further))];
 
+    /// <inheritdoc cref="State"/>
+    public static EndpointState Combine(EndpointState stored, RuntimeState runtime) => (stored, runtime) switch
+    {
+        (not (EndpointState.Healthy or EndpointState.Recovering or EndpointState.Unhealthy), _) or (_, RuntimeState.Running) => stored,
+        (_, RuntimeState.Starting) => EndpointState.Starting,
+        (_, RuntimeState.Unhealthy) => EndpointState.Unhealthy,
+        _ => EndpointState.Draining,
+    };
+
     /// <summary>The id of <see cref="Endpoint"/> within an <see cref="Id"/>.</summary>
     public static string EndpointIdOf(string id) => id.IndexOf('/') is > 0 and var end ? id[..end] : id;
 
     /// <summary>Whether a label belongs to the registration of one service, not to the whole container.</summary>
     public static bool IsRegistrationLabel(string key) => key.StartsWith("consul.", StringComparison.Ordinal);
+
+    /// <summary>The backend as one node finds it.</summary>
+    /// <param name="state">Replaces <see cref="State"/> while the registry cannot be updated; null: the registry counts.</param>
+    public Backend AsObserved(PathState path, EndpointState? state) => (path, state) == (Path, ObservedState) ? this
+        : new(endpoint, node, further)
+        {
+            Origin = Origin,
+            Remote = Remote,
+            NodeName = NodeName,
+            Checks = Checks,
+            Path = path,
+            ObservedState = state,
+            Runtime = state is null ? Runtime : RuntimeState.Running,
+        };
 
     /// <summary>Whether it has an address of the family and listens there.</summary>
     public bool Serves(AddressFamily family) => family == AddressFamily.InterNetwork

@@ -97,25 +97,38 @@ public sealed record NodeObservations
     /// <summary>Ids of the fenced floating VIPs whose advertisements it used to hear, and no longer does.</summary>
     public IReadOnlyList<string>? SilentVips { get; init; }
 
+    /// <summary>Ids of the floating VIPs that another node holds, and that do not answer this one.</summary>
+    public IReadOnlyList<string>? UnansweredVips { get; init; }
+
+    /// <summary>Ids of the floating VIPs that it holds, and that another machine also answers for.</summary>
+    public IReadOnlyList<string>? ContestedVips { get; init; }
+
     /// <summary>The nodes of peer clusters that it has no route to, by <see cref="PeerBackends.IdOf"/>.</summary>
     public IReadOnlyList<string>? UnreachablePeerNodes { get; init; }
 
     /// <summary>Ids of the external backends that count as healthy, but fail this node's checks.</summary>
     public IReadOnlyList<string>? FailingBackends { get; init; }
 
-    /// <summary>The overlay paths to other nodes that do not work, by <see cref="PathTo"/>.</summary>
+    /// <summary>The overlay paths to other nodes that do not work, by <see cref="PathTo(string, Network)"/>.</summary>
     public IReadOnlyList<string>? BrokenPaths { get; init; }
 
     /// <summary>Those of <see cref="BrokenPaths"/> that still pass small packets.</summary>
     public IReadOnlyList<string>? SmallPacketPaths { get; init; }
 
     /// <summary>Encrypted networks share one tunnel between two nodes, and the others share another.</summary>
-    public static string PathTo(string nodeId, Network network) => $"{(network.Encrypted ? "wireguard" : "vxlan")} {nodeId}";
+    public static string PathTo(string nodeId, Network network) => PathTo(nodeId, network.Encrypted);
+
+    /// <inheritdoc cref="PathTo(string, Network)"/>
+    public static string PathTo(string nodeId, bool encrypted) => $"{(encrypted ? "wireguard" : "vxlan")} {nodeId}";
+
+    /// <summary>The id of the node that one of <see cref="BrokenPaths"/> leads to.</summary>
+    public static string NodeOfPath(string path) => path[(path.IndexOf(' ') + 1)..];
 
     public bool Equals(NodeObservations? other) => Starting == other?.Starting && AreEqual(FailedParts, other.FailedParts)
         && AreEqual(HeldVips, other.HeldVips) && AreEqual(HeardVips, other.HeardVips) && AreEqual(BrokenPaths, other.BrokenPaths)
         && AreEqual(UnreachablePeerNodes, other.UnreachablePeerNodes) && AreEqual(FailingBackends, other.FailingBackends)
-        && AreEqual(SilentVips, other.SilentVips) && AreEqual(SmallPacketPaths, other.SmallPacketPaths);
+        && AreEqual(SilentVips, other.SilentVips) && AreEqual(SmallPacketPaths, other.SmallPacketPaths)
+        && AreEqual(UnansweredVips, other.UnansweredVips) && AreEqual(ContestedVips, other.ContestedVips);
 
     public override int GetHashCode() => Starting.GetHashCode();
 

@@ -91,6 +91,8 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(TopReport))]
 [JsonSerializable(typeof(List<BackendReport>))]
 [JsonSerializable(typeof(List<NodeTraffic>))]
+[JsonSerializable(typeof(List<OwnBackendState>))]
+[JsonSerializable(typeof(List<VipAbility>))]
 [JsonSerializable(typeof(List<VipConnection>))]
 [JsonSerializable(typeof(DnsQueryReport))]
 [JsonSerializable(typeof(List<DnsTableEntry>))]

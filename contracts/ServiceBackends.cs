@@ -5,12 +5,15 @@ namespace OverlayNet.Contracts;
 
 /// <summary>
 /// All backends of a service, and the rule for which of them get new connections: the healthy ones of this cluster. If too few are
-/// healthy, those of the first peer cluster that has any. If no peer has, the failing ones too (panic mode).
+/// healthy, those of the first peer cluster that has any. If no peer has, the failing ones too (panic mode). Of these,
+/// a node uses those that it reaches best, which are all of them if it reaches none.
 /// </summary>
 public sealed class ServiceBackends
 {
     private const int FullEighths = 8, MinEighths = 2, MaxWeight = 65535;
     private static readonly AddressFamily[] Families = [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6];
+
+    private readonly PathState _bestPath;
 
     private ServiceBackends(Service service, List<Backend> all)
     {
@@ -24,6 +27,8 @@ public sealed class ServiceBackends
         if (panic || passing == 0)
             ActiveRemote = all.Find(backend => backend is { Remote: { } remote, IsCandidate: true } && !(panic && remote.Panic))?.Remote;
         InPanic = ActiveRemote?.Panic ?? panic;
+        if (all.Exists(backend => backend.Path != PathState.Up))
+            _bestPath = all.Where(IsInRotation).Select(backend => backend.Path).DefaultIfEmpty().Min();
     }
 
     public Service Service { get; }
@@ -77,6 +82,10 @@ public sealed class ServiceBackends
         return snapshot.Services.Select(service => Of(service, containers[service.Id].Concat(ExternalServers.Of(service)), snapshot.Peers));
     }
 
+    /// <summary>The view with each backend as one node finds it.</summary>
+    /// <param name="observe">Gives null for a backend that no longer exists.</param>
+    public ServiceBackends AsObserved(Func<Backend, Backend?> observe) => new(Service, [.. All.Select(observe).OfType<Backend>()]);
+
     /// <summary>The view in which only this node's containers get new connections, provided that this node has a usable one.</summary>
     public ServiceBackends PreferringNode(string nodeId)
     {
@@ -106,7 +115,10 @@ public sealed class ServiceBackends
 
     /// <summary>Whether the backend gets no new connections only because others are preferred. Its connections do not drain.</summary>
     public bool IsStandby(Backend backend) =>
-        backend.Remote is not null ? !IsEligible(backend) : IsUsable(backend) && IsOnOtherNode(backend);
+        backend.Remote is not null ? !IsEligible(backend) : IsInRotation(backend) && !IsEligible(backend);
+
+    /// <summary>Whether the backend gets no new connections only because this node reaches others better.</summary>
+    public bool IsAvoided(Backend backend) => backend.Path > _bestPath && IsInRotation(backend);
 
     /// <summary>Whether the backend gets new connections only because of panic mode.</summary>
     public bool IsForced(Backend backend) => backend.IsFailing && IsEligible(backend);
@@ -142,7 +154,9 @@ public sealed class ServiceBackends
         InService = Count(backend => backend is { IsCandidate: true, IsPassing: true }),
     };
 
-    private bool IsUsable(Backend backend) =>
+    private bool IsUsable(Backend backend) => backend.Path <= _bestPath && IsInRotation(backend);
+
+    private bool IsInRotation(Backend backend) =>
         backend.IsCandidate && ReferenceEquals(backend.Remote, ActiveRemote) && (backend.IsPassing || InPanic);
 
     private bool IsOnOtherNode(Backend backend) =>

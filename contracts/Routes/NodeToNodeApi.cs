@@ -32,6 +32,14 @@ public static class NodeToNodeApi
     public static readonly ApiOperation<NoBody, NodeTraffic> Traffic = new("GET", "/v1/peer/traffic/{id}", Access.Read,
         "Count this node's connections to a service's backends");
 
+    public static readonly ApiOperation<NoBody, List<OwnBackendState>> Backends = new("GET", "/v1/peer/backends", Access.Read,
+        "List this node's container backends, with their states by its own checks")
+    { Quiet = true };
+
+    public static readonly ApiOperation<NoBody, List<VipAbility>> VipAbilities = new("GET", "/v1/peer/floating-vips", Access.Read,
+        "Say whether this node could serve its floating VIPs")
+    { Quiet = true };
+
     public static readonly ApiOperation<NoBody, List<string>> DockerContainers =
         new("GET", "/v1/peer/docker-containers/{network}", Access.Manage,
             "List this node's Docker containers, running or stopped, that are connected to a network");

@@ -87,6 +87,20 @@ groups:
         annotations:
           summary: '{{ $value }} nodes report that they hold floating VIP {{ $labels.vip }}.'
           runbook_url: docs/runbooks/vip-two-holders.md
+      - alert: OverlayNetVipProbeFailed
+        expr: 'max by (vip, reason) (overlaynet_vip_probe_failed)'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Clients may not reach floating VIP {{ $labels.vip }}: {{ $labels.reason }}.'
+          runbook_url: docs/runbooks/vip-probe-failed.md
+      - alert: OverlayNetPathBroken
+        expr: 'count by (node, tunnel) (overlaynet_path_broken)'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} nodes cannot reach {{ $labels.node }} through the overlay ({{ $labels.tunnel }}).'
+          runbook_url: docs/runbooks/path-broken.md
       - alert: OverlayNetVipAlarm
         # A series starts at 1, which is no increase.
         expr: 'increase(overlaynet_vip_alarms_total[10m]) > 0 or (overlaynet_vip_alarms_total > 0 unless overlaynet_vip_alarms_total offset 10m)'

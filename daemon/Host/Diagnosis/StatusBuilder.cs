@@ -2,6 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Machine;
+using OverlayNet.Daemon.Reachability;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
@@ -13,7 +14,7 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// <summary>Composes what <c>overlaynet status</c> shows.</summary>
 internal sealed class StatusBuilder(
     NodeContext local, Heartbeat heartbeat, Reconciler reconciler, DataPlane plane, EndpointJournal journal, PeerProber prober,
-    IReadOnlyList<KernelFeature> features)
+    ReachabilityStore reachability, IReadOnlyList<KernelFeature> features)
 {
     /// <param name="lags">What the managers know of the nodes; null on a worker.</param>
     public StatusReport Build(IReadOnlyList<NodeLag>? lags, IReadOnlyList<PartStatus> parts)
@@ -60,6 +61,7 @@ internal sealed class StatusBuilder(
             Services = [.. snapshot.Services.Values.OrderBy(service => service.Name, StringComparer.Ordinal)
                 .Select(service => OfService(snapshot, service, prober.Routes, paths[service.Id].FirstOrDefault()))],
             PendingRemovals = pending.Contains(true) ? [.. pending[true]] : null,
+            BrokenPaths = reachability.Table.Describe(snapshot) is [_, ..] broken ? broken : null,
             Missing = [.. features.Where(feature => !feature.Present).Select(feature => $"{feature.Name}: {feature.Otherwise}")],
         };
     }

@@ -48,7 +48,7 @@ internal static class KernelClearing
         {
             // No manager is asked: what this node had made is in its own snapshot and in the kernel.
             var nobody = new ManagerSelector(() => [], identity.Membership.NodeId, () => null, time);
-            var agent = new NodeAgent(options, identity.Membership, new RegistryClient(http, nobody, time), events, time, loggers);
+            var agent = new NodeAgent(options, identity.Membership, new RegistryClient(http, nobody, time), events, time, loggers, http);
             await using (agent)
                 await agent.RemoveAsync();
             // A manager's etcd outlives the daemon, but not the package.

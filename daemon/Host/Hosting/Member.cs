@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Configuration;
@@ -73,7 +74,7 @@ internal sealed partial class Member : IAsyncDisposable
         var session = new OwnSession(options.State, time, loggers.CreateLogger<OwnSession>());
         _place = new OwnPlace(options.State, options.NodeName, options.NodeAddress, time, options.AdvertiseAddress);
         var client = new RegistryClient(_http, selector, time, session) { Known = () => Agent!.Follower.Committed };
-        Agent = new NodeAgent(options, identity.Membership, client, events, time, loggers, _identity);
+        Agent = new NodeAgent(options, identity.Membership, client, events, time, loggers, _nodeHttp, _identity);
         Integrations = new IntegrationsNode(Agent);
         Reports = new MemberReports(this, options);
         Consul = new ConsulRuntime(Integrations, options, time);
@@ -301,6 +302,8 @@ internal sealed partial class Member : IAsyncDisposable
         ManagersViewRoute.Map(_remote, Local, _manager, _directory);
         RemoteDiagnosisRoutes.Map(_remote, () => Services with { Starting = null }, Local, _captures, _paths, _host, _probes);
         TrafficRoutes.Map(_remote, () => Services with { Starting = null }, Local, Agent.Plane);
+        NodeToNodeApi.Backends.Answer(_ => Agent.Probes.OwnBackends()).Map(_remote, () => Services with { Starting = null });
+        NodeToNodeApi.VipAbilities.Answer(_ => Agent.Probes.OwnAbilities()).Map(_remote, () => Services with { Starting = null });
         NetworkUsers.Map(_remote, () => Services with { Starting = null }, () => Docker?.Users);
         EtcdPreflightRoute.Map(_remote, new EtcdPreflight(_options, _time), _identity);
         await _remote.StartAsync();

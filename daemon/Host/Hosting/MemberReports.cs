@@ -23,7 +23,8 @@ internal sealed class MemberReports
             new DnsReports(local, agent.Dns), new HostFindings(local, options, agent.Host, agent.Heartbeat, agent.Sysctls, agent.Features),
             new TunnelFindings(local, agent.TunnelKeys, agent.KeyRotation, agent.PeerProber), new PeerFindings(local, agent.PeerProber),
             new VipExplainer(local, agent.FloatingVips));
-        Status = new StatusBuilder(local, agent.Heartbeat, agent.Reconciler, agent.Plane, agent.Journal, agent.PeerProber, agent.Features);
+        Status = new StatusBuilder(local, agent.Heartbeat, agent.Reconciler, agent.Plane, agent.Journal, agent.PeerProber,
+            agent.Reachability, agent.Features);
         _sync = new SyncFindings(local, agent.Heartbeat, agent.Reconciler, agent.Plane, agent.Journal);
         _identity = new IdentityFindings(local, options, agent.Registry.Session, agent.Heartbeat);
         _metrics = new(local, agent.Reconciler, agent.Plane, agent.Journal, agent.Dns, agent.Health, Services.Vips, agent.Features);
@@ -86,6 +87,7 @@ internal sealed class MemberReports
         _metrics.Write(page, snapshot);
         metrics.OfCatalog(page, snapshot, prober.Routes);
         SummaryMetrics.Write(page, SummaryView.Of(local.Follower));
+        ReachabilityMetrics.Write(page, _member.Agent.Reachability.Table, snapshot);
         new TunnelMetrics(local, prober, Services.Tunnel, Services.Peers).Write(page);
         MetricsPage.OfManager(page, _member.Registry);
         RecoveryMetrics.Write(page, _member.Identity, _member.Manager);

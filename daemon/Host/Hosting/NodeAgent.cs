@@ -11,6 +11,7 @@ using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Keeper;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.Reachability;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
@@ -45,7 +46,7 @@ internal sealed class NodeAgent : IAsyncDisposable
     private volatile DnsForwardConfig _dnsForward;
 
     public NodeAgent(DaemonOptions options, Membership membership, RegistryClient registry, EventLog events, TimeProvider time,
-        ILoggerFactory loggers, IdentityHolder? identity = null)
+        ILoggerFactory loggers, HttpClient nodeHttp, IdentityHolder? identity = null)
     {
         (_options, _loops, Registry) = (options, new LoopGroup(time), registry);
         var (id, tell) = (membership.NodeId, events.Logger);
@@ -62,6 +63,7 @@ internal sealed class NodeAgent : IAsyncDisposable
         Journal.Resume();
         PeerProber = new PeerProber(id, follower, new(options.State), () => Reconciler!.Wake(), tell, time);
 
+        Reachability = new ReachabilityStore(options.State);
         Sysctls = new HostSysctls(Path.Combine(options.State, "host-sysctls"));
         // The node has run under a release that turned forwarding on for all traffic, and kept no record of it.
         foreach (var name in Sysctls.IsNew && follower.Synced ? Overlay.Overlay.ForwardingSysctls : [])
@@ -70,7 +72,7 @@ internal sealed class NodeAgent : IAsyncDisposable
         var probed = KernelFeatures.Probe();
         var optional = new OptionalFeatures(options, time, loggers.CreateLogger<OptionalFeatures>());
         (_kernelAnswers, var inKernel) = optional.MakeKernelAnswers();
-        var zone = options.ConsulListen is null ? null : new ConsulZone(follower, () => PeerProber.Routes);
+        var zone = options.ConsulListen is null ? null : new ConsulZone(follower, () => PeerProber.Routes, () => Reachability.Table);
         Dns = new DnsServer(DnsSettings.Server(options, follower, zone), loggers.CreateLogger<DnsServer>(), time, _kernelAnswers);
         _dnsForward = DnsSettings.Forwarding(options);
         _keeper = KeeperClient.Start(Path.Combine(options.State, "keeper.sock"));
@@ -125,7 +127,8 @@ internal sealed class NodeAgent : IAsyncDisposable
         {
             IsNodeRemoved = () => Heartbeat.IsNodeRemoved ? true : Heartbeat is { Trouble: null, Acknowledged: not 0 } ? false : null,
         };
-        Observations = new OwnObservations(Local, Reconciler, Plane, FloatingVips, Health, PeerProber);
+        Probes = new ReachabilityAgent(Reachability, follower, contact, Health, FloatingVips, nodeHttp, tell, time);
+        Observations = new OwnObservations(Local, Reconciler, Plane, FloatingVips, Reachability, PeerProber);
         Composer = new(Local, options, registry.Session, Host, Reconciler, Plane, FloatingVips, TunnelKeys, Features, Observations);
     }
 
@@ -145,6 +148,10 @@ internal sealed class NodeAgent : IAsyncDisposable
     public FloatingVipRunner FloatingVips { get; }
     public HealthAgent Health { get; }
     public PeerProber PeerProber { get; }
+    public ReachabilityStore Reachability { get; }
+
+    public ReachabilityAgent Probes { get; }
+
     public DnsServer Dns { get; }
     public HostSysctls Sysctls { get; }
     public IReadOnlyList<KernelFeature> Features { get; }
@@ -173,6 +180,8 @@ internal sealed class NodeAgent : IAsyncDisposable
         _loops.Start([.. Follower.Loops, _cutOff.Loop, PeerProber.Loop, _committer.Loop, Reserve.Loop]);
         _loops.Start(new UncommittedHealth(Journal, Follower, Health.Standing, Local.Time).Loop);
         Health.Start(_loops);
+        _loops.Start([.. Probes.Loops]);
+        _loops.Start(new Loop("reachability changes", Loop.UntilWoken, Reconciler.Wake) { WakeOn = () => [Reachability.Changed] });
         _loops.StartJob("reconciler's start", "", StartReconcilerAsync);
         if (KeyRotation is not null)
         {
@@ -254,6 +263,7 @@ internal sealed class NodeAgent : IAsyncDisposable
             HostUsesIPv6 = host.UsesIPv6,
             KernelHasIPv6 = HostIPv6.IsInKernel,
             PeerRoutes = PeerProber.Routes,
+            Reachability = Reachability.Table,
             RestrictsInheritedForwarding = _options.InheritedForwarding == InheritedForwarding.Restrict,
             FiltersAddresses = probed.Any(feature => feature is { Name: KernelFeatures.AddressFilter, Present: true }),
         };

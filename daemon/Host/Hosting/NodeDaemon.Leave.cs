@@ -3,6 +3,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Reachability;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
@@ -41,6 +42,7 @@ internal sealed partial class NodeDaemon
             FileOps.Delete(Sync.SnapshotFile.SpillPathOf(options.Socket));
             FileOps.Delete(Path.Combine(options.State, TunnelKeys.FileName));
             FileOps.Delete(Path.Combine(options.State, PeerRoutesFile.FileName));
+            FileOps.Delete(Path.Combine(options.State, ReachabilityStore.FileName));
             FileOps.Delete(Path.Combine(options.State, Sync.RemovedPeers.FileName));
             FileOps.Delete(Path.Combine(options.State, AddressReserve.FileName));
             member.Consul.Store.DeleteFiles();

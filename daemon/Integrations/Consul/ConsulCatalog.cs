@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Consul;
@@ -20,6 +21,9 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
 
     /// <summary>Only nodes with all of these, each as <c>KEY:VALUE</c>.</summary>
     public IReadOnlyList<string> NodeMeta { get; init; } = [];
+
+    /// <summary>For DNS answers, which are this node's own: they leave out the backends that its balancers do not use.</summary>
+    public ReachabilityTable Reachability { get; init; } = ReachabilityTable.Empty;
 
     public IReadOnlyList<string> Datacenters =>
     [
@@ -58,7 +62,7 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
     /// <summary>As in Consul, the letter case of names and tags does not matter.</summary>
     public List<ConsulEntry> Instances(string service, IReadOnlyList<string> tags, bool onlyPassing) =>
     [
-        .. Entries(snapshot.RegistrationsNamed(service), Named(service).SelectMany(InstancesOf))
+        .. Entries(snapshot.RegistrationsNamed(service).Where(one => !IsAvoided(one)), Named(service).SelectMany(InstancesOf))
             .Where(entry => tags.All(tag => entry.Service.Tags.Contains(tag, StringComparer.OrdinalIgnoreCase))
                 && (!onlyPassing || entry.Checks.All(check => check.Status == RegisteredCheck.Passing))),
     ];
@@ -154,9 +158,17 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
             return [];
         var registered = snapshot.RegistrationsNamed(service.Name).Select(one => RegisteredContainers.BackendOf(snapshot, one)?.Id)
             .ToHashSet();
-        return ConsulInstances.Of(snapshot, snapshot.BackendsOf(service, routes), _dc)
-            .Where(instance => IsAsked(instance.Node) && !registered.Contains(instance.Backend.Id) && !IsLeaving(instance.Backend));
+        var backends = BackendsOf(service);
+        return ConsulInstances.Of(snapshot, backends, _dc).Where(instance => IsAsked(instance.Node)
+            && !registered.Contains(instance.Backend.Id) && !IsLeaving(instance.Backend) && !backends.IsAvoided(instance.Backend));
     }
+
+    private ServiceBackends BackendsOf(Service service) => Reachability.Apply(snapshot, snapshot.BackendsOf(service, routes));
+
+    private bool IsAvoided(Registration one) => Reachability != ReachabilityTable.Empty
+        && RegisteredContainers.BackendOf(snapshot, one) is { IsPassing: true } stored
+        && BackendsOf(snapshot.Services[stored.ServiceId!]) is var backends
+        && !backends.All.Any(backend => backend.Id == stored.Id && backend.IsPassing && !backends.IsAvoided(backend));
 
     /// <summary>Its registration has changed or ended, and its node is about to take it out of the service.</summary>
     private bool IsLeaving(Backend backend) => backend.Labels.ContainsKey(ConsulLabels.Applied)

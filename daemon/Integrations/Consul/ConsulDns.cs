@@ -2,13 +2,14 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Dns;
 
 namespace OverlayNet.Daemon.Consul;
 
 /// <summary>Answers the names below <c>consul</c> from one snapshot's catalog. Thread-safe.</summary>
-internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
+internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null, ReachabilityTable? reachability = null)
 {
     public const string Domain = "consul";
     private const int MaxFollowed = 32;
@@ -17,7 +18,8 @@ internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
     // Only names that have instances, so that clients cannot fill it.
     private readonly ConcurrentDictionary<(string? Dc, string Name), List<ConsulEntry>> _instances = [];
 
-    public bool IsFor(Snapshot other, IPeerRoutes? otherRoutes) => other == snapshot && ReferenceEquals(otherRoutes, routes);
+    public bool IsFor(Snapshot other, IPeerRoutes? otherRoutes, ReachabilityTable table) =>
+        other == snapshot && ReferenceEquals(otherRoutes, routes) && ReferenceEquals(table, reachability);
 
     /// <returns>The labels of a host name below <c>consul</c>; null: it is in another domain.</returns>
     public static string[]? LabelsOf(string name) =>
@@ -84,7 +86,8 @@ internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
     }
 
     private List<ConsulEntry> Instances(string? dc, string name) => _instances.TryGetValue((dc, name), out var known) ? known
-        : new ConsulCatalog(snapshot, dc, null, routes).Instances(name, [], onlyPassing: false) is [_, ..] found
+        : new ConsulCatalog(snapshot, dc, null, routes) { Reachability = reachability ?? ReachabilityTable.Empty }
+            .Instances(name, [], onlyPassing: false) is [_, ..] found
             ? _instances[(dc, name)] = found
             : [];
 

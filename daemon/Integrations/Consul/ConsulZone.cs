@@ -6,7 +6,7 @@ using OverlayNet.Kernel.Loops;
 namespace OverlayNet.Daemon.Consul;
 
 /// <summary>Gives the DNS server the domain <c>consul</c>, from the node's latest snapshot.</summary>
-internal sealed class ConsulZone(IClusterView cluster, Func<PeerRoutes> peerRoutes) : IDynamicZone
+internal sealed class ConsulZone(IClusterView cluster, Func<PeerRoutes> peerRoutes, Func<ReachabilityTable> reachability) : IDynamicZone
 {
     private volatile ConsulDns? _latest;
 
@@ -14,9 +14,9 @@ internal sealed class ConsulZone(IClusterView cluster, Func<PeerRoutes> peerRout
 
     public ZoneAnswer Answer(ZoneQuery query)
     {
-        var (snapshot, routes, names) = (cluster.Current, peerRoutes(), _latest);
-        if (names?.IsFor(snapshot, routes) != true)
-            _latest = names = new ConsulDns(snapshot, routes);
+        var (snapshot, routes, table, names) = (cluster.Current, peerRoutes(), reachability(), _latest);
+        if (names?.IsFor(snapshot, routes, table) != true)
+            _latest = names = new ConsulDns(snapshot, routes, table);
         var answer = new ZoneAnswer(Rcode.ServFail, []);
         Supervisor.Guard("consul dns", "", () => answer = names.Answer(query));
         return answer;

@@ -1,16 +1,19 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.FloatingVips;
-using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.Reachability;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Agent;
 
 /// <summary>Reads this node's contribution to the health summary.</summary>
 internal sealed class OwnObservations(
-    NodeContext local, Reconciler reconciler, DataPlane plane, FloatingVipRunner runner, HealthAgent health, PeerProber prober)
+    NodeContext local, Reconciler reconciler, DataPlane plane, FloatingVipRunner runner, ReachabilityStore reachability,
+    PeerProber prober)
 {
+    private const int MaxPaths = 200;
+
     /// <summary>A daemon that never finishes starting must not freeze the summary.</summary>
     private static readonly TimeSpan MaxStartTime = TimeSpan.FromSeconds(10);
     private long _firstReadAt;
@@ -25,6 +28,11 @@ internal sealed class OwnObservations(
         var uptime = local.Time.GetElapsedTime(_firstReadAt);
         var snapshot = local.Follower.Committed;
         var vips = snapshot.Vips.Values.Select(vip => (vip.Id, Instance: runner.Instance(vip.LeaseSet))).ToList();
+        var table = reachability.Table;
+        // Every heartbeat repeats these, also when half of a large cluster is down.
+        var paths = table.BrokenPaths.OrderBy(path => snapshot.Nodes.GetValueOrDefault(path.Key.NodeId)?.State != NodeState.Ready)
+            .ThenBy(path => path.Key.NodeId, StringComparer.Ordinal).Take(MaxPaths)
+            .Select(path => (Name: NodeObservations.PathTo(path.Key.NodeId, path.Key.Encrypted), State: path.Value)).ToList();
         return new NodeObservations
         {
             Starting = uptime < MaxStartTime && (reconciler.AppliedRevision <= 0 || runner.Sources is null),
@@ -38,11 +46,11 @@ internal sealed class OwnObservations(
                 from vip in vips
                 where vip.Instance is { Fenced: not null, Holds: false } standby && standby.HasStoppedHearing(BootClock.Now)
                 select vip.Id),
-            BrokenPaths = Sorted(health.Paths.Broken),
-            FailingBackends = Sorted(
-                from backend in snapshot.Externals
-                where backend.IsPassing && health.Standing(backend.Id) is { Passing: false }
-                select backend.Id),
+            UnansweredVips = Sorted(table.UnansweredVips),
+            ContestedVips = Sorted(table.ContestedVips.Keys),
+            BrokenPaths = Sorted(paths.Select(path => path.Name)),
+            SmallPacketPaths = Sorted(from path in paths where path.State == PathState.SmallPackets select path.Name),
+            FailingBackends = Sorted(table.FailingExternals),
             UnreachablePeerNodes = Sorted(
                 from peer in PeerRoutes.PeersOf(snapshot, local.Membership.NodeId)
                 from node in peer.Site.Nodes

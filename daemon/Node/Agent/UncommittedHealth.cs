@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel.Loops;
@@ -27,7 +28,7 @@ internal sealed class UncommittedHealth(EndpointJournal journal, SnapshotFollowe
                     .Where(one => HealthTargets.CheckOf(follower.Committed, one) is not null))
                 {
                     any = true;
-                    if (Next(backend.State, standing(backend.Id)?.Passing) is { } state)
+                    if (OwnVerdicts.Next(backend.State, standing(backend.Id)?.Passing) is { } state)
                         after = new HealthChange(backend.Id, backend.State, state, 0, time.GetUtcNow().ToUnixTimeMilliseconds(), "")
                             .ApplyTo(after, backend);
                 }
@@ -37,11 +38,4 @@ internal sealed class UncommittedHealth(EndpointJournal journal, SnapshotFollowe
             return any;
         }
     }
-
-    private static EndpointState? Next(EndpointState state, bool? passing) => (state, passing) switch
-    {
-        (EndpointState.Starting or EndpointState.Unhealthy, true) => EndpointState.Healthy,
-        (EndpointState.Healthy, false) => EndpointState.Unhealthy,
-        _ => null,
-    };
 }

@@ -8,7 +8,9 @@ namespace OverlayNet.Daemon.Health;
 /// Pure.</summary>
 public static class CheckPlan
 {
-    public static IReadOnlyDictionary<string, PlannedCheck> Of(Snapshot snapshot, string nodeId, IReadOnlyList<ProbeTask> tasks)
+    /// <param name="allExternals">Also the external backends that other nodes check for the managers, if clients here may use them.</param>
+    public static IReadOnlyDictionary<string, PlannedCheck> Of(Snapshot snapshot, string nodeId, IReadOnlyList<ProbeTask> tasks,
+        bool allExternals = false)
     {
         var checks = new Dictionary<string, PlannedCheck>();
         if (!snapshot.Nodes.ContainsKey(nodeId))
@@ -33,7 +35,8 @@ public static class CheckPlan
         foreach (var backend in snapshot.Externals)
         {
             if (HealthTargets.CheckOf(snapshot, backend) is { } check
-                && ExternalProbers.Of(snapshot, backend).Any(node => node.Id == nodeId))
+                && (ExternalProbers.Of(snapshot, backend).Any(node => node.Id == nodeId)
+                    || (allExternals && IsUsedOn(snapshot, nodeId, backend))))
             {
                 var service = snapshot.Services[backend.ServiceId!];
                 PlannedCheck Plan(HealthCheck one) => new(backend.Id, one, backend.Address!,
@@ -45,6 +48,10 @@ public static class CheckPlan
         }
         return checks;
     }
+
+    private static bool IsUsedOn(Snapshot snapshot, string nodeId, Backend external) =>
+        (external.Address4 is not null || !snapshot.Nodes[nodeId].LacksIPv6())
+        && LocalNetworks.Builds(snapshot, nodeId, snapshot.Networks[external.Endpoint.NetworkId]);
 
     /// <param name="wanted">Null: only test whether the container is reachable.</param>
     private static void Add(Dictionary<string, PlannedCheck> checks, Snapshot snapshot, string nodeId, Backend backend, HealthCheck? wanted)

@@ -38,7 +38,7 @@ internal sealed partial class HealthAgent : IBackendChecks, IHealthViews, IDispo
     private IReadOnlyList<PassiveSign> _signs = [];
     private Dictionary<string, int>? _ipVersions;
     private string? _trouble;
-    private bool _distrusted;
+    private bool _distrusted, _allExternals;
     private long _fullReportAt, _reportedRevision = -1;
 
     /// <param name="flows">Live flows from this node to endpoints that are being drained, and the revision they were counted by.</param>
@@ -51,7 +51,6 @@ internal sealed partial class HealthAgent : IBackendChecks, IHealthViews, IDispo
         _logger = loggers.CreateLogger<HealthAgent>();
         _processes = new ServerWatch(id => _prober!.ProcessEnded(id), id => _prober!.Touch(id), time);
         _prober = new HealthProber(time, loggers.CreateLogger<HealthProber>()) { IsWatched = _processes.IsWatched };
-        Paths = new OverlayProber(nodeId, () => follower.Committed);
         _prober.Changed += Wake;
         _prober.Passed += _processes.Look;
         // What the kernel does not have yet is not probed: it would fail for no fault of the endpoint.
@@ -61,14 +60,11 @@ internal sealed partial class HealthAgent : IBackendChecks, IHealthViews, IDispo
     /// <summary>An application has reported on the backend with this id.</summary>
     public event Action<string, CheckWord>? Reported;
 
-    public OverlayProber Paths { get; }
-
     public void Start(LoopGroup loops)
     {
         var families = new ListeningFamilies(_nodeId, _time);
         loops.Start(
             _processes.Loop,
-            Paths.Loop,
             new Loop("health reports", ReportAsync) { WakeOn = () => [_report.Next], FirstWait = FullReportInterval(0) },
             new Loop("probes asked for", TimeSpan.Zero, FollowTasksAsync),
             new Loop("draining flows", CountFlows) { WakeOn = () => [_follower.Changed], MinPause = FlowsEvery },
@@ -115,6 +111,13 @@ internal sealed partial class HealthAgent : IBackendChecks, IHealthViews, IDispo
     /// <summary>Gives one backend's TTL check, if it has one, the result of checks that run elsewhere in this daemon.</summary>
     public void Relay(string backendId, CheckOutcome outcome, string reason) => _prober.Say(backendId, outcome, reason);
 
+    /// <summary>While no manager decides, every node checks the external backends that it uses.</summary>
+    public void CheckAllExternals(bool all)
+    {
+        if (Interlocked.Exchange(ref _allExternals, all) != all && _reconciler.AppliedRevision > 0)
+            Replan();
+    }
+
     /// <summary>On a node without a registry: what this node itself has found.</summary>
     public IReadOnlyList<ProberView> Probers(string endpointId) =>
         _prober.Standing(endpointId) is { } standing
@@ -153,7 +156,8 @@ internal sealed partial class HealthAgent : IBackendChecks, IHealthViews, IDispo
                 return;
             var snapshot = _follower.Current;
             var checks = CheckPlan.Of(snapshot, _nodeId,
-                [.. Volatile.Read(ref _tasks).Tasks, .. _follower.Held.Keys.Select(id => new ProbeTask { EndpointId = id, Reach = true })]);
+                [.. Volatile.Read(ref _tasks).Tasks, .. _follower.Held.Keys.Select(id => new ProbeTask { EndpointId = id, Reach = true })],
+                _allExternals);
             var built = _reconciler.AppliedRevision;
             _prober.Apply(checks
                 .Where(entry => snapshot.FindBackend(entry.Key)!.State != EndpointState.Starting || snapshot.Revision <= built)

@@ -20,7 +20,8 @@ public sealed class DnsPlanner
     public DnsConfig Plan(PlanInput input)
     {
         var (snapshot, nodeId) = (input.Snapshot, input.Node.NodeId);
-        if (input.Uncommitted != _before?.Uncommitted || !ReferenceEquals(input.Node.PeerRoutes, _before.Node.PeerRoutes))
+        if (input.Uncommitted != _before?.Uncommitted || !ReferenceEquals(input.Node.PeerRoutes, _before.Node.PeerRoutes)
+            || input.Node.Reachability != _before.Node.Reachability)
             _networks = [];
         _networks = LocalNetworks.Of(snapshot, nodeId).ToDictionary(network => network.Id, network => PlanNetwork(input, network));
         _before = input;
@@ -114,7 +115,7 @@ public sealed class DnsPlanner
         if (before is not null && input.IsSame(_before!, service))
             return before;
         // Backends in peer clusters are reachable only through the service VIP.
-        var all = input.Snapshot.BackendsOf(service, input.Node.PeerRoutes, input.Suppressed);
+        var all = input.BackendsOf(service);
         var (backends, isRemote) = (input.Uncommitted.Restrict(all.Own), all.ActiveRemote is not null);
         var members = PlanEndpoints(backends.All, backends, before?.Members, input.Now);
         AddressFamily? family =
@@ -159,11 +160,12 @@ public sealed class DnsPlanner
         return [.. backends.Where(backend => backend.State != EndpointState.Starting || backend.Endpoint.Netns.Length > 0
                 || service?.Service.PublishNotReady == true)
             .OrderBy(backend => backend.Endpoint.Id, StringComparer.Ordinal)
-            .Select(one => PlanEndpoint(one, service?.EighthsOf(one, now) ?? 0, known?.GetValueOrDefault(one.Endpoint.Id)))];
+            .Select(one => PlanEndpoint(one, service, now, known?.GetValueOrDefault(one.Endpoint.Id)))];
     }
 
-    private static PlannedEndpoint PlanEndpoint(Backend backend, int eighths, PlannedEndpoint? before)
+    private static PlannedEndpoint PlanEndpoint(Backend backend, ServiceBackends? service, DateTimeOffset now, PlannedEndpoint? before)
     {
+        var eighths = service?.EighthsOf(backend, now) ?? 0;
         if (ReferenceEquals(before?.Source, backend.Endpoint) && ReferenceEquals(before.Node, backend.Node)
             && before.Planned.Eighths == eighths)
             return before;
@@ -180,6 +182,7 @@ public sealed class DnsPlanner
             Weight = backend.Weight * WeightUnit,
             State = backend.Health switch
             {
+                _ when service?.IsAvoided(backend) == true => DnsEndpointState.Unhealthy,
                 EndpointState.Starting => DnsEndpointState.Starting,
                 EndpointState.Recovering => DnsEndpointState.Recovering,
                 EndpointState.Draining => DnsEndpointState.Draining,

@@ -28,6 +28,8 @@ public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int Und
 
     public PeerRoutes PeerRoutes { get; init; } = PeerRoutes.Untried;
 
+    public ReachabilityTable Reachability { get; init; } = ReachabilityTable.Empty;
+
     /// <inheritdoc cref="OverlayConfig.RestrictsInheritedForwarding"/>
     public bool RestrictsInheritedForwarding { get; init; }
 

@@ -59,6 +59,10 @@ public sealed record PlanInput(Snapshot Snapshot, NodeFacts Node, DateTimeOffset
     /// <summary>Whether a plan of the network's services may differ by nothing but the time.</summary>
     public bool DependsOnTime(Network network) => Snapshot.OrderedServicesOf(network).Any(service => service.SlowStartSeconds > 0);
 
+    /// <summary>A service's backends as this node finds them.</summary>
+    public ServiceBackends BackendsOf(Service service) =>
+        Node.Reachability.Apply(Snapshot, Snapshot.BackendsOf(service, Node.PeerRoutes, Suppressed));
+
     /// <summary>The containers that this node attaches, by the network's id, in the order of their own.</summary>
     public ILookup<string, Endpoint> Containers() => Snapshot.ContainersOn(Node.NodeId)
         .Where(endpoint => !Suppressed.Contains(endpoint.Id)).OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal)

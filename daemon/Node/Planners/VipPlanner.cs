@@ -25,8 +25,7 @@ public static class VipPlanner
             Networks = [.. LocalNetworks.WithIngress(snapshot, nodeId).OrderBy(network => network.Vni).Select(Of)],
         };
 
-        ServiceBackends BackendsOf(Service service) =>
-            input.Uncommitted.Restrict(snapshot.BackendsOf(service, input.Node.PeerRoutes, input.Suppressed)).SeenFrom(nodeId);
+        ServiceBackends BackendsOf(Service service) => input.Uncommitted.Restrict(input.BackendsOf(service)).SeenFrom(nodeId);
 
         VipNetwork Of(Network network)
         {

@@ -21,6 +21,12 @@ internal sealed class LiveNodes(IReadOnlyDictionary<string, NodeObservations?> b
 
     public IReadOnlySet<(string NodeId, string VipId)> SilentVips => field ??= Index(observed => observed?.SilentVips);
 
+    public IReadOnlySet<(string NodeId, string VipId)> UnansweredVips => field ??= Index(observed => observed?.UnansweredVips);
+
+    public IReadOnlySet<(string NodeId, string VipId)> ContestedVips => field ??= Index(observed => observed?.ContestedVips);
+
+    public PathFaults PathFaults => field ??= new(_byId);
+
     public bool Has(Node node) => _byId.ContainsKey(node.Id);
 
     public NodeObservations? ObservedBy(Node node) => _byId.GetValueOrDefault(node.Id);

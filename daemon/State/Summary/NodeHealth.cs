@@ -22,6 +22,7 @@ internal static class NodeHealth
         {
             { Starting: true } when snapshot.HealthOf(HealthEntry.Node, node.Id) is { State: HealthState.Degraded } before =>
                 Unchanged(before),
+            _ when live.PathFaults.BlamedOn(node.Id) is [_, ..] paths => OfPaths(snapshot, paths),
             { FailedParts: [_, ..] parts } =>
                 Degraded($"its status has failed parts: {Limits.Shown(List(parts))}", DoctorChecks.NodeDegraded),
             _ => isDrained ? Idle("drained") : Ok("it sends heartbeats"),
@@ -32,6 +33,11 @@ internal static class NodeHealth
         !live.Has(node) ? HasJustJoined(node) ? JustJoined : Down("it sends no heartbeats", DoctorChecks.ManagerDown)
         : node.Store == ManagerStores.Closed ? Down("its cluster database is not working, so it does not vote", DoctorChecks.ManagerDown)
         : Ok("it serves the cluster database");
+
+    private static Assessment OfPaths(Snapshot snapshot, List<(string Other, bool PassesSmallPackets)> paths) =>
+        Degraded(
+            $"the overlay {(paths.TrueForAll(path => path.PassesSmallPackets) ? "loses full-size packets" : "does not work")} " +
+            $"between it and {List(paths.Select(path => snapshot.Nodes[path.Other].Name))}", DoctorChecks.VxlanPath);
 
     private static bool HasJustJoined(Node node) => node is { State: NodeState.Ready, Features: [] };
 }

@@ -78,8 +78,13 @@ internal static class ServiceHealth
                           || backends.Service.PublishedReach() == PublishMode.Ingress
                           || (snapshot.Nodes.TryGetValue(client, out var host) && HostAccess.Covers(host, network))
                       select (Client: client, Server: server)).ToList();
-        return broken.Count == 0 ? null : Degraded($"the overlay does not work from {Names(broken.Select(path => path.Client))} " +
-            $"to its backends on {Names(broken.Select(path => path.Server))}", DoctorChecks.ServicePath);
+        if (broken.Count == 0)
+            return null;
+        var ends = broken.SelectMany(path => new[] { path.Client, path.Server }).CountBy(id => id).ToList();
+        return Degraded(ends.FindAll(end => end.Value == broken.Count) is [var shared]
+            ? $"the overlay does not work between {Names([shared.Key])} and {Names(ends.Select(end => end.Key).Except([shared.Key]))}"
+            : $"the overlay does not work from {Names(broken.Select(path => path.Client))} " +
+                $"to its backends on {Names(broken.Select(path => path.Server))}", DoctorChecks.ServicePath);
     }
 
     private static Assessment OfCandidates(Snapshot snapshot, ServiceBackends backends, long now)

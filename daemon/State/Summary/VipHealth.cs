@@ -21,6 +21,8 @@ internal static class VipHealth
         // Heartbeats from before and after a move may both claim a fenced floating VIP, which never has two holders.
         if (holders.Count > 1 && vip.Mode == FloatingVipMode.Vrrp)
             return Degraded($"held by several nodes (split brain): {List(holders.Select(node => node.Name))}", DoctorChecks.VipTwoOwners);
+        if (holders is [var contested] && live.ContestedVips.Contains((contested.Id, vip.Id)))
+            return Degraded($"held by {contested.Name}, but another machine also answers for its address", DoctorChecks.VipTwoOwners);
         if (holders.Count > 0)
             return WithoutService(snapshot, vip, holders[0].Name) ?? CutOff(snapshot, vip, holders[0], live)
                 ?? OfHeld(vip, holders[0], members, VipOwnership.Of(vip, members, lease), live);
@@ -79,6 +81,9 @@ internal static class VipHealth
         if (ownership.Unconverted is [var unconverted, ..])
             return Degraded(unconverted.ToString(), DoctorChecks.VipUnconverted);
         var standbys = members.Where(node => node.Id != holder.Id && node.Availability != NodeAvailability.Drain).ToList();
+        if (standbys.FindAll(node => IsEligible(vip, node, live) && live.UnansweredVips.Contains((node.Id, vip.Id))) is [_, ..] probing)
+            return Degraded($"held by {holder.Name}, but it does not answer {List(probing.Select(node => node.Name))}",
+                DoctorChecks.VipUnreachable);
         if (standbys.FindAll(node => IsEligible(vip, node, live)) is [_, ..] listening
             && listening.TrueForAll(node => live.SilentVips.Contains((node.Id, vip.Id))))
             return Degraded($"held by {holder.Name}, but its other nodes no longer hear it on its network", DoctorChecks.VipSilent);

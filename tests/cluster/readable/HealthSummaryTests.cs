@@ -43,7 +43,9 @@ public sealed class HealthSummaryTests
         Drop("-p udp --dport 4789 -j DROP");
         Assert.Matches(@"(?s)error: vxlan.path app to node2.*4789.*\[node2\]", holder.TryCli("doctor", "--only", "paths").Output);
         Wait.Until("the path is reported", () => holder.TryCli("status").Output.Contains("the overlay does not"), TimeSpan.FromMinutes(1));
-        cluster.Nodes.UntilHealth("vip front", "degraded", "cannot reach backends of web");
+        cluster.Nodes.UntilHealth("vip front", "degraded", "held by node2, but node1 cannot take over");
+        Drop("-j ACCEPT");
+        cluster.Nodes.UntilHealth("vip front", "ok", "node1");
         Drop("-p 112 -j DROP");
         cluster.Nodes.UntilHealth("vip front", "degraded", "no longer hear it");
         Drop("-j ACCEPT");

@@ -83,6 +83,8 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
     [InlineData("NodeSilent", "node_heartbeat_age_seconds 99")]
     [InlineData("", "node_heartbeat_age_seconds 99", "node_health{state='ok'} 1", "health_stale 0")]
     [InlineData("", "vip_alarms_total 1")]
+    [InlineData("PathBroken", "path_broken{node='node2'} 1", "health_stale 1")]
+    [InlineData("VipProbeFailed", "vip_probe_failed{reason='no-answer'} 1")]
     [InlineData("Degraded", "service_health{state='unknown'} 1")]
     public void Alerts_follow_the_current_health_summary_and_work_without_one(string alert, params string[] samples) =>
         AssertFiring(Constant(samples), "alertname", $"OverlayNet{alert}", alert == "" ? 0 : 1);

@@ -1,5 +1,6 @@
 using OverlayNet.ClusterTests.Consul;
 using OverlayNet.ClusterTests.FloatingVip;
+using OverlayNet.ClusterTests.Health;
 using OverlayNet.ClusterTests.Readable;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Compatibility;
@@ -132,6 +133,28 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
             node.Programs = programs;
             node.Start();
         }
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void A_node_of_10d5ecc1_answers_the_probes_and_starts_from_a_state_with_a_reachability_table()
+    {
+        using var cluster = Cluster.Start(2);
+        var (manager, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
+        manager.Cli("network", "create", "app");
+        manager.Cli("service", "create", "--network", "app", "--port", "80", "web");
+        cluster.Nodes.ToList().ForEach(node => cluster.AddBackend($"web{node.Index}", node, "app", "web"));
+        var client = cluster.Attach("client", manager, "app");
+        ReachabilityTests.Drop(worker, "udp dport 4789");
+        Wait.Until("both nodes have stored the path", () => cluster.Nodes.All(node => File.Exists($"{node.State}/reachability.json")));
+
+        worker.Stop();
+        worker.Programs = Programs(Releases.Of10d5ecc1);
+        worker.Start();
+        ReachabilityTests.UntilServedBy(client.Netns, "http://web/", "web1");
+        Commands.In(worker.Netns, "nft", "delete", "table", "inet", "fault").Succeeded();
+
+        ReachabilityTests.UntilServedBy(client.Netns, "http://web/", "web1 web2");
     }
 
     [Fact]

@@ -38,6 +38,10 @@ internal static class StatusVerdict
             yield return $"the cluster's health may be out of date, because {reason}";
         foreach (var part in status.Parts.Where(part => !part.Ok && status.Daemon == "running").OrderBy(part => !part.HasFailed()))
             yield return $"{part.Name} {(part.HasFailed() ? "has failed" : "is degraded")} on this node: {part.LastError ?? part.Detail}";
+        // A current summary names the node that the broken paths share.
+        if (status is { BrokenPaths: { } paths, Health: null or { Stale: true } })
+            yield return $"the overlay does not work between this node and {string.Join(", ", paths.Select(path => path.Node).Distinct())}";
+
         var known = status.Health is { Stale: true } ? " (last known)" : "";
         foreach (var entry in (status.Health?.Entries ?? []).Where(entry => entry.State != HealthState.Ok))
         {
