@@ -82,11 +82,6 @@ public sealed record VrrpConfig
     /// <summary>A peer with the same priority is intended, and raises no alarm.</summary>
     public bool AllowsEqualPriority { get; init; }
 
-    /// <summary>
-    /// An Active Router that yields to another one sends priority 0. Otherwise the winner may never learn that there were two.
-    /// </summary>
-    public bool AnnouncesYield { get; init; }
-
     public VrrpChecksumCoverage Checksum { get; init; } = VrrpChecksumCoverage.PseudoHeader;
     public VrrpAnnouncements Announcements { get; init; } = new();
 

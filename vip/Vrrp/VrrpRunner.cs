@@ -295,7 +295,9 @@ public sealed partial class VrrpRunner : IDisposable
                     Source = router.LocalAddress,
                     Addresses = [.. router.Config.Addresses.Select(a => a.Address)],
                 };
-                if (!edge.TryAdvertise(advertisement, router.Config.UsesVirtualMac && _companion?.MayAnnounce != false))
+                // The last advertisement of a router that yields must not draw the virtual MAC address to its switch port.
+                var yields = router.State != VrrpState.Active && send.Priority != VrrpPacket.ReleasePriority;
+                if (!edge.TryAdvertise(advertisement, router.Config.UsesVirtualMac && !yields && _companion?.MayAnnounce != false))
                     Log.NotSent(_logger, router.Config.VirtualRouterId);
                 break;
             case VrrpOutput.AddAddresses add:

@@ -181,7 +181,10 @@ public static class VrrpStateMachine
 
             if (advertisement.Priority == VrrpPacket.ReleasePriority)
             {
-                Advertise();
+                // The sender was Active too, so neighbours may have learnt its MAC address. The advertisement is never left out:
+                // the other Backups take over after their skew time.
+                if (!Insist())
+                    Advertise();
                 return;
             }
 
@@ -194,7 +197,10 @@ public static class VrrpStateMachine
                 return;
             }
 
-            Leave(VrrpState.Backup, Config.AnnouncesYield, $"{advertisement.Source} advertises priority {advertisement.Priority}");
+            // The winner may not have heard this router yet, and announces the addresses only if it does (keepalived's
+            // higher_prio_send_advert). Priority 0 would make other Backups take over in turns while the winner hears nobody.
+            Advertise();
+            Leave(VrrpState.Backup, graceful: false, $"{advertisement.Source} advertises priority {advertisement.Priority}");
             Router = Router with { ActiveRouter = advertisement, ActiveAdverIntervalCs = FollowedInterval(advertisement) };
             RestartActiveDownTimer(now);
         }
@@ -343,12 +349,13 @@ public static class VrrpStateMachine
             Router = Router with { AdverTimer = now + VrrpTimers.FromCentiseconds(Config.AdvertisementIntervalCs) };
         }
 
-        private void Insist()
+        private bool Insist()
         {
             if (now - Router.AssertedAt < VrrpTimers.FromCentiseconds(Config.AdvertisementIntervalCs))
-                return;
+                return false;
             Router = Router with { AssertedAt = now };
             Assert();
+            return true;
         }
 
         private void Assert()

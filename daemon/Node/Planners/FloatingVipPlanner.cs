@@ -151,8 +151,7 @@ public static class FloatingVipPlanner
         var others = peers.Where(peer => peer.Id != node.Id).ToList();
         var priority = vips[0].PriorityOf(node);
         var macvlans = vips.Where(vip => vip.Macvlan).SelectMany(Macvlans).ToList();
-        var announcesYield = vips.Any(vip => vip.OnTakeover is not null);
-        var members = stored.SelectMany(vip => MembersOf(vip, node, others, priority, announcesYield)).ToList();
+        var members = stored.SelectMany(vip => MembersOf(vip, node, others, priority)).ToList();
         return new FloatingVipPlan
         {
             Set = set,
@@ -171,7 +170,7 @@ public static class FloatingVipPlanner
             },
             Filtered =
             [
-                .. stored.Where(vip => vip.NoAccept).SelectMany(vip => MembersOf(vip, node, others, priority, announcesYield))
+                .. stored.Where(vip => vip.NoAccept).SelectMany(vip => MembersOf(vip, node, others, priority))
                     .SelectMany(member => member.Config.Owned,
                         (member, owned) => new FilteredAddress(owned.Address, member.AddressInterface ?? member.Interface)),
             ],
@@ -229,7 +228,7 @@ public static class FloatingVipPlanner
         return null;
     }
 
-    private static IEnumerable<VrrpMember> MembersOf(FloatingVip vip, Node self, List<Node> others, int priority, bool announcesYield)
+    private static IEnumerable<VrrpMember> MembersOf(FloatingVip vip, Node self, List<Node> others, int priority)
     {
         // Earlier releases report no source addresses, and their masters do not hear advertisements from the virtual MAC address.
         var allUpgraded = others.Append(self).All(node => node.Features.Contains(NewCapabilities.VipMigrationFeature));
@@ -271,7 +270,6 @@ public static class FloatingVipPlanner
                 PreferredSource = unicast.Count > 0 ? self.HostAddress : null,
                 UsesVirtualMac = vip.Macvlan && allUpgraded,
                 AllowsEqualPriority = vip.EqualPriorities,
-                AnnouncesYield = announcesYield,
                 Password = vip.AuthPass,
                 Checksum = vip.MessageChecksum ? VrrpChecksumCoverage.MessageOnly : VrrpChecksumCoverage.PseudoHeader,
                 StartupDelay = TimeSpan.FromMilliseconds(vip.StartupDelayMs),

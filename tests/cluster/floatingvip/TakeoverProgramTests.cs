@@ -94,6 +94,13 @@ public sealed partial class TakeoverProgramTests : IDisposable
 
         _bed.AwaitOwner(_bed.First);
         AwaitAssigned("2");
+        // Once the two routers agree, nothing makes the program run again.
+        Thread.Sleep(3000);
+        var runs = Runs();
+        Thread.Sleep(3000);
+        Assert.Equal(runs, Runs());
+
+        int Runs() => _bed.First.Log.Split("succeeded").Length;
     }
 
     [Fact]

@@ -21,6 +21,9 @@ public sealed class VrrpSimulationTests
 
         public bool[] HasAddress { get; } = new bool[routers];
         public int[] Activations { get; } = new int[routers];
+
+        /// <summary>The router that the neighbours send to.</summary>
+        public int LastAnnouncer { get; private set; }
         public TimeSpan Now { get; private set; }
         public double Loss { get; set; }
         public TimeSpan Delay { get; set; } = TimeSpan.FromMilliseconds(1);
@@ -83,6 +86,9 @@ public sealed class VrrpSimulationTests
                 case VrrpOutput.RemoveAddresses:
                     Assert.True(HasAddress[i]);
                     HasAddress[i] = false;
+                    break;
+                case VrrpOutput.Announce:
+                    LastAnnouncer = i;
                     break;
                 case VrrpOutput.SendAdvertisement send:
                     Send(i, send.Priority);
@@ -195,6 +201,43 @@ public sealed class VrrpSimulationTests
         left = link.Now;
         link.Run(TimeSpan.FromSeconds(1));
         Assert.InRange((link.Routers[0].LastTransitionAt - left).TotalMilliseconds, 260, 363);
+    }
+
+    [Fact]
+    public void After_a_partition_the_winner_announces_whichever_router_advertises_first()
+    {
+        for (var offsetMs = 0; offsetMs < 100; offsetMs += 5)
+        {
+            var link = new Link(2, offsetMs, i => Config((byte)(150 - 50 * i)));
+            link.Give(0, new VrrpInput.Startup());
+            link.Give(1, new VrrpInput.Startup());
+            link.Run(TimeSpan.FromSeconds(10));
+            link.Loss = 1;
+            link.Run(TimeSpan.FromMilliseconds(10_000 + offsetMs));
+            Assert.Equal(1, link.LastAnnouncer);
+
+            link.Heal();
+            link.Run(TimeSpan.FromMilliseconds(200));
+
+            Assert.Equal([true, false], link.HasAddress);
+            Assert.Equal(0, link.LastAnnouncer);
+        }
+    }
+
+    [Fact]
+    public void Backups_do_not_take_turns_when_one_yields_to_a_router_that_hears_nobody()
+    {
+        var link = new Link(3, 1, i => Config((byte)(200 - 50 * i)));
+        link.Cut(1, 0, true);
+        link.Cut(2, 0, true);
+        link.Give(1, new VrrpInput.Startup());
+        link.Give(2, new VrrpInput.Startup());
+        link.Run(TimeSpan.FromSeconds(1));
+
+        link.Give(0, new VrrpInput.Startup());
+        link.Run(TimeSpan.FromSeconds(30));
+
+        Assert.Equal([1, 1, 0], link.Activations);
     }
 
     private static void Disturb(Link link, Random random, int count)

@@ -185,11 +185,13 @@ public sealed class VrrpStateMachineTests
     }
 
     [Fact]
-    public void An_active_router_answers_priority_0()
+    public void An_active_router_answers_every_priority_0_and_announces_once_an_interval()
     {
         Given();
         BecomeActive();
         At(4, Advert(Lower, 0));
+        Assert.Equal<VrrpOutput>([new VrrpOutput.SendAdvertisement(100), new VrrpOutput.Announce(1)], _said);
+        At(4.5, Advert(Lower, 0));
         Assert.Equal(new VrrpOutput.SendAdvertisement(100), Assert.Single(_said));
     }
 
