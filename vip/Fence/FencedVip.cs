@@ -149,7 +149,7 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
                 _gateDeadline = set.Deadline;
                 break;
             case FenceOutput.Permit permit:
-                _runner.AddressLifetime = permit.Deadline - BootClock.Now;
+                _runner.RefreshAddresses(permit.Deadline - BootClock.Now);
                 _runner.StepNow(null, new VrrpInput.Permit($"this node holds the lease (lease number {permit.Version})"));
                 break;
             case FenceOutput.Prolong prolong:
@@ -196,7 +196,8 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
 
     private void RunUnfenced(bool on)
     {
-        _runner.AddressLifetime = null;
+        if (on)
+            _runner.RefreshAddresses(null);
         if (!on)
             _runner.StepNow(null, new VrrpInput.Revoke(Graceful: true, "the managers are reachable again"));
         for (var i = 0; i < _runner.Routers.Length; i++)

@@ -43,7 +43,7 @@ public sealed class VirtualRouting
         return problems;
     }
 
-    /// <summary>Takes over what the previous router of this process added.</summary>
+    /// <summary>Takes over what the previous router added.</summary>
     internal void Adopt(IReadOnlyList<VirtualRoute> routes, IReadOnlyList<VirtualRule> rules)
     {
         _ownRoutes.UnionWith(Resolve(routes).OfType<Route>());
@@ -60,15 +60,21 @@ public sealed class VirtualRouting
             DeleteIfThere(_rules.Delete, rule);
     }
 
-    /// <summary>Removes what processes before this one left, of every virtual router; while none runs.</summary>
+    /// <summary>Removes the routes and rules of all virtual routers but those that are kept.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
-    public static void RemoveAll(NetlinkSocket socket)
+    public static void RemoveAll(NetlinkSocket socket, IReadOnlyList<VrrpConfig> kept)
     {
         var (routes, rules) = (new RouteRoutes(socket), new RouteRules(socket));
-        foreach (var route in routes.Dump().Where(route => route.Protocol == VrrpInterface.VirtualProtocol))
+        var keptRules = kept.SelectMany(config => config.Rules).Select(Of);
+        foreach (var route in routes.Dump().Where(route => route.Protocol == VrrpInterface.VirtualProtocol && !Keeps(route)))
             DeleteIfThere(routes.Delete, route);
-        foreach (var rule in rules.Dump().Where(rule => rule.Protocol == VrrpInterface.VirtualProtocol))
+        foreach (var rule in rules.Dump().Where(rule => rule.Protocol == VrrpInterface.VirtualProtocol).Except(keptRules))
             DeleteIfThere(rules.Delete, rule);
+
+        // The kernel fills in the interface and the metric where they were left out.
+        bool Keeps(Route route) => kept.SelectMany(config => config.Routes).Any(own =>
+            (own.Destination, own.Gateway, own.Source, own.Table).Equals((route.Destination, route.Gateway, route.Source, route.Table))
+            && (own.Metric is null or 0 || own.Metric == route.Metric));
     }
 
     private string? Add(Route route)

@@ -20,6 +20,9 @@ public abstract record VrrpInput
     /// <summary>The Startup event: the interface is up and the router may take part.</summary>
     public sealed record Startup : VrrpInput;
 
+    /// <summary>Instead of <see cref="Startup"/>: the previous process was Active, and no Backup has taken over yet.</summary>
+    public sealed record Resume : VrrpInput;
+
     /// <summary>The Shutdown event: hand over and leave.</summary>
     public sealed record Shutdown(string Reason) : VrrpInput;
 

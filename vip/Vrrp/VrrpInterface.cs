@@ -8,7 +8,7 @@ namespace OverlayNet.Vip.Vrrp;
 
 /// <summary>What others may have changed at a virtual router's interface.</summary>
 /// <param name="Primary">Where advertisements come from; null: the interface has no such address.</param>
-/// <param name="Missing">Virtual addresses that are not there, or whose macvlan is down.</param>
+/// <param name="Missing">Virtual addresses that another program has removed, or whose macvlan is down.</param>
 /// <param name="Ahead">Virtual addresses that have become the primary address of a subnet in which the node has its own.</param>
 public readonly record struct InterfaceView(
     IPAddress? Primary, IReadOnlyList<VirtualAddress> Missing, MacAddress? Mac, IReadOnlyList<VirtualAddress> Ahead);
@@ -27,6 +27,7 @@ public sealed class VrrpInterface : IDisposable
     private const uint MacvlanMetric = 65000;
     private readonly NetlinkSocket _route;
     private readonly RouteAddresses _addresses;
+    private readonly AddressLifetimes _lifetimes;
     private readonly PacketSender _frames;
     private readonly VirtualMacSender? _virtualMac;
     private readonly Link _link;
@@ -43,6 +44,7 @@ public sealed class VrrpInterface : IDisposable
         try
         {
             _addresses = new RouteAddresses(_route);
+            _lifetimes = new AddressLifetimes();
             _links = new RouteLinks(_route);
             _link = _links.Require(interfaceName);
             _addressLink = addressInterface is null ? _link : _links.Require(addressInterface);
@@ -57,6 +59,7 @@ public sealed class VrrpInterface : IDisposable
         {
             Socket?.Dispose();
             _frames?.Dispose();
+            _lifetimes?.Dispose();
             _route.Dispose();
             throw;
         }
@@ -95,12 +98,13 @@ public sealed class VrrpInterface : IDisposable
         var there = _addresses.Dump();
         var link = _links.Get(_addressLink.Index);
         var usable = OnMacvlan && link is { IsUp: false } ? [] : there.FindAll(a => a.Interface == _addressLink.Index);
+        var restored = _lifetimes.TakeRestored();
         var primary = Primary(there, virtualAddresses, current);
         var demoted = _family != AddressFamily.InterNetwork ? null
             : usable.Find(a => a.Address.Equals(primary) && a.Flags.HasFlag(AddressFlags.Secondary));
         return new InterfaceView(
             primary,
-            [.. virtualAddresses.Where(wanted => !usable.Exists(a => a.Address.Equals(wanted.Address)))],
+            [.. virtualAddresses.Where(wanted => restored.Contains(wanted.Address) || !usable.Exists(a => a.Address.Equals(wanted.Address)))],
             link?.Mac,
             [.. virtualAddresses.Where(own => demoted?.PrefixLength == own.PrefixLength
                 && new IPNetwork(demoted.Address, demoted.PrefixLength).Contains(own.Address)
@@ -119,12 +123,17 @@ public sealed class VrrpInterface : IDisposable
         Held?.Add(addresses.Select(address => address.Address));
         if (OnMacvlan)
             _links.Set(_addressLink.Index, new LinkChange { Up = true });
-        foreach (var address in addresses)
-            _addresses.Replace(Configured(address) with
-            {
-                ValidLifetime = RoundUp(lifetime),
-                PreferredLifetime = Ip6(address) ? TimeSpan.Zero : RoundUp(lifetime),
-            });
+        _lifetimes.Add(addresses.Select(Configured), lifetime);
+    }
+
+    /// <summary>Extends the lifetime of the addresses that were added. Waits for the kernel only if they have expired.</summary>
+    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    public void Renew(IReadOnlyCollection<VirtualAddress> addresses, TimeSpan lifetime)
+    {
+        if (_lifetimes.HaveExpired)
+            Add(addresses, lifetime);
+        else
+            _lifetimes.BeginRenewal(lifetime);
     }
 
     /// <summary>Removes the addresses; those that are not there are fine.</summary>
@@ -134,8 +143,7 @@ public sealed class VrrpInterface : IDisposable
     {
         try
         {
-            foreach (var address in addresses)
-                _addresses.DeleteIfThere(Configured(address));
+            _lifetimes.Remove([.. addresses.Select(Configured)]);
         }
         finally
         {
@@ -173,6 +181,7 @@ public sealed class VrrpInterface : IDisposable
         Socket.Dispose();
         _frames.Dispose();
         _virtualMac?.Dispose();
+        _lifetimes.Dispose();
         _route.Dispose();
     }
 
@@ -188,7 +197,6 @@ public sealed class VrrpInterface : IDisposable
 
     private bool OnMacvlan => _addressLink.Index != _link.Index;
 
-    // A virtual address must not become the source of the node's own connections: IPv6 ones are deprecated from the start.
     private LinkAddress Configured(VirtualAddress address) => new()
     {
         Interface = _addressLink.Index,
@@ -198,7 +206,4 @@ public sealed class VrrpInterface : IDisposable
         Flags = Ip6(address) ? AddressFlags.NoDad : AddressFlags.None,
         Protocol = VirtualProtocol,
     };
-
-    private static TimeSpan? RoundUp(TimeSpan? lifetime) =>
-        lifetime is { } value ? TimeSpan.FromSeconds(Math.Max(1, Math.Ceiling(value.TotalSeconds))) : null;
 }

@@ -84,12 +84,12 @@ public sealed partial class VrrpRunner
         {
             // The node's own address was added after them. Added again, they stop being the source of its connections.
             _interfaces[member].Remove(seen.Ahead, all: false);
-            _interfaces[member].Add(seen.Ahead, AddressLifetime);
+            _interfaces[member].Add(seen.Ahead, AddressLifetime(member));
         }
         if (seen.Missing.Count > 0)
         {
             // With a fence the next renewal gives them their time.
-            _interfaces[member].Add(seen.Missing, AddressLifetime is null ? null : TimeSpan.FromSeconds(1));
+            _interfaces[member].Add(seen.Missing, _leaseLifetime is null ? AddressLifetime(member) : TimeSpan.FromSeconds(1));
             var text = $"{string.Join(", ", seen.Missing)} was removed " +
                 $"from {_config[member].AddressInterface ?? _config[member].Interface} by another program, and restored; "
                 + "configure the network manager to keep the address (systemd-networkd: KeepConfiguration=yes)";

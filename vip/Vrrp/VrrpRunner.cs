@@ -15,7 +15,8 @@ public sealed record VrrpMember(string Interface, VrrpConfig Config, string? Add
     /// <summary>The priority until the first <see cref="VrrpInput.PriorityChanged"/>; null: the configured one.</summary>
     public int? InitialPriority { get; init; }
 
-    /// <summary>The addresses, routes and rules are in use by a router that has just ended, and stay in place.</summary>
+    /// <summary>The addresses, routes and rules are in use by a router that has just ended, and stay in place. In plain VRRP this
+    /// one is then Active from the start.</summary>
     public bool Adopts { get; init; }
 
     /// <summary>Follows the addresses that the router has on the host; null: none has ports.</summary>
@@ -54,6 +55,7 @@ public sealed partial class VrrpRunner : IDisposable
     private volatile bool _stopping;
     private bool _stoppingRequested;
     private TimeSpan _nextAddressLook;
+    private TimeSpan? _leaseLifetime;
 
     /// <summary>Starts the thread and gives every member its Startup event once its interface has an address.</summary>
     /// <param name="netns">Where the interfaces are; null: the namespace the process started in. Only held open to start.</param>
@@ -81,8 +83,8 @@ public sealed partial class VrrpRunner : IDisposable
     /// <summary>Set when the thread ended by an error.</summary>
     public Exception? Failure => _failure;
 
-    /// <summary>With fenced members: how long their addresses are to live in the kernel without a refresh; null: for ever.</summary>
-    public TimeSpan? AddressLifetime { get; set; }
+    /// <summary>The routers continue those of the previous process: their first state is Active.</summary>
+    public bool Resumes { get; private set; }
 
     /// <summary>Hands an input to one member (all when null). Safe from any thread.</summary>
     public void Post(int? member, VrrpInput input)
@@ -109,12 +111,13 @@ public sealed partial class VrrpRunner : IDisposable
     }
 
     /// <summary>Sets the lifetime and rewrites it on the addresses owned; on the runner's own thread only.</summary>
-    public void RefreshAddresses(TimeSpan lifetime)
+    /// <param name="leaseLifetime">What is left of the lease; null: the routers run plain VRRP.</param>
+    public void RefreshAddresses(TimeSpan? leaseLifetime)
     {
-        AddressLifetime = lifetime;
+        _leaseLifetime = leaseLifetime;
         for (var i = 0; i < _routers.Length; i++)
             if (_routers[i].State == VrrpState.Active)
-                _interfaces[i].Add(_routers[i].Config.Owned, lifetime);
+                _interfaces[i].Add(_routers[i].Config.Owned, AddressLifetime(i));
     }
 
     /// <summary>Removes the addresses and routes of the members that are not Active; on the runner's own thread only.</summary>
@@ -136,6 +139,21 @@ public sealed partial class VrrpRunner : IDisposable
             return;
         Post(null, new VrrpInput.Shutdown("stopped"));
         Leave();
+    }
+
+    /// <summary>Plain VRRP: ends so that the next process can resume, with the Backups' timers at their start.</summary>
+    /// <returns>False: it has handed over as <see cref="Dispose"/> does, or had nothing to keep.</returns>
+    public bool LeaveForRestart()
+    {
+        if (_stopping || !_routers.All(r => r.State == VrrpState.Active && VrrpRestart.MaxDowntime(r.Config) > TimeSpan.Zero))
+        {
+            Dispose();
+            return false;
+        }
+        Post(null, new VrrpInput.Healed("the daemon restarts"));
+        Post(() => RefreshAddresses(null));
+        Leave();
+        return _routers.All(r => r.State == VrrpState.Active);
     }
 
     /// <summary>Ends the thread and leaves everything as it is: for a successor that comes at once.</summary>
@@ -163,9 +181,11 @@ public sealed partial class VrrpRunner : IDisposable
         {
             foreach (var member in _config)
                 opened.Add(new VrrpInterface(member.Config, member.Interface, member.AddressInterface) { Held = member.Held });
+            Resumes = _config.Zip(opened).All(one => one.First is { Adopts: true, Config.Fenced: false, InitialPriority: not 0 }
+                && one.Second.PrimaryAddress(one.First.Config.Addresses) is not null);
             for (var i = 0; i < opened.Count; i++)
             {
-                if (_config[i].Adopts)
+                if (Resumes || _config[i] is { Adopts: true, Config.Fenced: true })
                 {
                     opened[i].Routing.Adopt(_config[i].Config.Routes, _config[i].Config.Rules);
                     continue;
@@ -197,6 +217,8 @@ public sealed partial class VrrpRunner : IDisposable
             if (!Scheduling.TryRaisePriority())
                 Log.NormalPriority(_logger);
             var descriptors = _interfaces.Select(i => i.Socket.Fd).ToArray();
+            if (Resumes)
+                StepNow(null, new VrrpInput.Resume());
             while (!_stopping)
             {
                 TakeAddresses();
@@ -299,9 +321,11 @@ public sealed partial class VrrpRunner : IDisposable
                 var yields = router.State != VrrpState.Active && send.Priority != VrrpPacket.ReleasePriority;
                 if (!edge.TryAdvertise(advertisement, router.Config.UsesVirtualMac && !yields && _companion?.MayAnnounce != false))
                     Log.NotSent(_logger, router.Config.VirtualRouterId);
+                if (router.State == VrrpState.Active && _leaseLifetime is null && AddressLifetime(member) is { } lifetime)
+                    edge.Renew(router.Config.Owned, lifetime);
                 break;
             case VrrpOutput.AddAddresses add:
-                edge.Add(add.Addresses, AddressLifetime);
+                edge.Add(add.Addresses, AddressLifetime(member));
                 Route(member);
                 break;
             case VrrpOutput.RemoveAddresses remove:
@@ -320,6 +344,8 @@ public sealed partial class VrrpRunner : IDisposable
                 break;
         }
     }
+
+    private TimeSpan? AddressLifetime(int member) => _leaseLifetime ?? VrrpRestart.AddressLifetime(_routers[member].Config);
 
     private static partial class Log
     {

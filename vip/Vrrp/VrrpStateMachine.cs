@@ -35,6 +35,11 @@ public static class VrrpStateMachine
                 case VrrpInput.Startup:
                     Startup();
                     break;
+                case VrrpInput.Resume:
+                    Router = Router with { Started = true };
+                    if (Router is { State: VrrpState.Initialize, Priority: > 0 })
+                        BecomeActive("kept the addresses through a restart of the daemon");
+                    break;
                 case VrrpInput.Shutdown shutdown:
                     Router = Router with { Started = false };
                     Leave(VrrpState.Initialize, graceful: true, shutdown.Reason);

@@ -57,7 +57,7 @@ internal sealed class FloatingVipInstance : IDisposable
 
     /// <summary>Starts it: gate shut, addresses of an earlier life removed, and no priority until the first look at the host.</summary>
     /// <param name="plain">At a conversion, the instance that this one continues and ends; see <see cref="IsReadyToConvert"/>.</param>
-    /// <param name="resumes">The daemon has restarted within this node's lease.</param>
+    /// <param name="resumes">See <see cref="InheritedVips.Resumes"/>. In plain VRRP it starts as the master instead.</param>
     /// <exception cref="KernelException">The kernel refused.</exception>
     /// <exception cref="ArgumentException">The configuration does not fit this node; names the field and the remedy.</exception>
     public FloatingVipInstance(FloatingVipPlan plan, VipServices services, HostView host, FloatingVipInstance? plain, bool resumes)
@@ -68,10 +68,13 @@ internal sealed class FloatingVipInstance : IDisposable
         _priority = plain?._priority ?? (0, "the tracked interfaces, processes and checks have no result yet");
         _tracker = plain?._tracker ?? new VipTracker(plan.Vips, _time, isHolder: resumes);
         _resumes = resumes;
+        var adopts = resumes && !plan.Fenced;
+        if (adopts)
+            _priority = _tracker.Evaluate(host, plan.Priority);
         _interfaces = [.. plan.Gate.Interfaces.Select(name => host.Require(name).Index)];
         _macvlans = [.. plan.Gate.Macvlans.Select(name => host.Link(name)?.Index)];
         ImmutableArray<VrrpMember> members =
-            [.. plan.Members.Select(member => member with { InitialPriority = _priority.Priority, Held = services.Held })];
+            [.. plan.Members.Select(member => member with { InitialPriority = _priority.Priority, Held = services.Held, Adopts = adopts })];
         var store = services.Leases.For(plan.Set, Sources, Addresses);
         _claim = new LeaseClaim(cancel => FirstLease.AcquireAsync(FenceOf(Plan), _priority.Priority, store, cancel));
         if (!plan.Fenced)
@@ -321,7 +324,7 @@ internal sealed class FloatingVipInstance : IDisposable
     private bool IsResuming()
     {
         if (_fenced is null || !_resumes)
-            return false;
+            return _plain?.Resumes == true;
         if (_priority.Priority > 0)
             _resumeBy ??= BootClock.Now + _fenced.Node.Config.Timing.Ttl;
         return _resumeBy is null || BootClock.Now < _resumeBy;
@@ -399,7 +402,7 @@ internal sealed class FloatingVipInstance : IDisposable
     public void Dispose() => End(keepLease: false);
 
     /// <summary>Ends.</summary>
-    /// <param name="keepLease">See <see cref="FencedVip.Leave"/>. Plain VRRP knows nobody's return, so it hands over.</param>
+    /// <param name="keepLease">See <see cref="FencedVip.Leave"/> and <see cref="VrrpRunner.LeaveForRestart"/>.</param>
     /// <param name="next">The plan with which the set starts again on this node; null: it does not.</param>
     public void End(bool keepLease, FloatingVipPlan? next = null)
     {
@@ -408,8 +411,10 @@ internal sealed class FloatingVipInstance : IDisposable
         _takeover.Dispose();
         if (next is null)
             _states.Stopping();
-        if (keepLease)
-            _fenced?.Leave();
+        if (keepLease && _fenced is null)
+            keepsAddresses = _plain!.LeaveForRestart();
+        else if (keepLease)
+            _fenced!.Leave();
         else
             _fenced?.Dispose();
         _plain?.Dispose();
@@ -443,6 +448,8 @@ internal sealed class FloatingVipInstance : IDisposable
                 ImmutableInterlocked.Update(ref _alarms, alarms => alarms.RemoveAll(alarm => alarm.Member == member));
                 break;
             case VrrpOutput.Transition transition when _fenced is null && !Plan.Fenced && member == 0:
+                if (transition is { From: VrrpState.Initialize, To: VrrpState.Active })
+                    _states.Resumed(Plan.Vips);
                 Told(transition.To.ToString(), transition.Reason, "-");
                 break;
             case VrrpOutput.Transition transition when member == 0:

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
@@ -58,7 +57,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private Snapshot? _planned;
     private SeenIncarnation _incarnation;
     private string? _journalFailure;
-    private HashSet<IPAddress> _heldAtStart = [];
+    private InheritedVips _inherited = InheritedVips.None;
     private IReadOnlyList<FloatingVipPlan> _plans = [];
 
     /// <param name="events">Kind, action, object, message, revision.</param>
@@ -119,7 +118,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
 
     public void Start()
     {
-        _heldAtStart = _footprint.RemoveStale();
+        var cached = _follower.Current;
+        _inherited = _footprint.RemoveStale(IsRemoved ? [] : FloatingVipPlanner.Plan(cached, _nodeId));
         _monitor = new NetlinkMonitor(null, RouteGroups.Links | RouteGroups.Routes | RouteGroups.Addresses | RouteGroups.Rules,
             Notice, HostChanged);
         _listeners = [ChangeListener.OfNfTables(HostChanged), ChangeListener.OfTrafficControl(HostChanged)];
@@ -128,15 +128,15 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _notifier.Start();
         _loops.Start(_store.Loop,
             new Loop("vip changes", Loop.UntilWoken, _thread.Wake) { WakeOn = () => [_follower.Changed], MinPause = Pause });
-        _thread.Start(Run);
+        _thread.Start(() => Run(cached));
     }
 
     /// <summary>Hands every VIP over and ends; the gates stay, shut. Needs the registry to be reachable still.</summary>
     public void Dispose() => End(keepLeases: false);
 
     /// <summary>Ends.</summary>
-    /// <param name="keepLeases">A successor on this node follows within seconds: fenced VIPs stay for as long as their leases last, and it
-    /// takes them over.</param>
+    /// <param name="keepLeases">A successor on this node follows within seconds: the VIPs stay for as long as their leases or the
+    /// backups' timers last, and it takes them over.</param>
     public void End(bool keepLeases)
     {
         if (_thread.IsStopping)
@@ -190,13 +190,18 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _thread.Wake();
     }
 
-    private void Run()
+    private void Run(Snapshot cached)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+        // With the settings that the kernel has. What has changed since is then an ordinary update.
+        if (_inherited.Plain.Count > 0)
+            Supervisor.Guard(Name, "", () => Pass(socket, cached));
+        if (_inherited.ForgetPlain().Any(plan => Instance(plan.Set) is null))
+            Supervisor.Guard(Name, "", () => _footprint.RemoveAllBut([.. Instances.Select(instance => instance.Plan)], socket));
         while (!_thread.IsStopping)
         {
             // What is tracked must be looked at again whatever went wrong with one look.
-            Supervisor.Guard(Name, "", () => Pass(socket));
+            Supervisor.Guard(Name, "", () => Pass(socket, _follower.Current));
             // A node of a cluster without floating VIPs is woken by what changes that.
             _thread.Wait(Idle(_follower.Current) ? Timeout.InfiniteTimeSpan : Pause > Look ? Pause : Look);
         }
@@ -205,9 +210,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private bool Idle(Snapshot snapshot) =>
         !_follower.Synced || (snapshot.Vips.IsEmpty && Count == 0 && _journal.Entries.Count == 0);
 
-    private void Pass(NetlinkSocket socket)
+    private void Pass(NetlinkSocket socket, Snapshot snapshot)
     {
-        var snapshot = _follower.Current;
         if (snapshot.Incarnation != _incarnation.Number)
             _incarnation = new SeenIncarnation(snapshot.Incarnation, BootClock.Now);
         var repair = Interlocked.Exchange(ref _hostChanged, false) || _time.GetElapsedTime(_repairedAt) >= RepairEvery;
@@ -398,8 +402,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
                 _peers?.Listen(set => Instance(set)?.Fenced);
             if (!plan.Fenced)
                 KernelGate.Remove(plan.Gate.Name, _dispatcher);
-            var resumes = plan is { Fenced: true, HasLease: true } && plan.Gate.Addresses.Count(_heldAtStart.Remove) > 0;
-            var instance = _instances[plan.Set] = new FloatingVipInstance(plan, _services, host, plain, resumes);
+            var instance = _instances[plan.Set] = new FloatingVipInstance(plan, _services, host, plain, _inherited.Resumes(plan));
             _refused.TryRemove(plan.Set, out _);
             instance.Observe(host);
         }

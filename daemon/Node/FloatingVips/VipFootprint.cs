@@ -154,25 +154,33 @@ internal sealed partial class VipFootprint(
         held.Add(new RouteAddresses(socket).Dump().Where(IsOurs).Select(address => address.Address));
     }
 
-    /// <summary>Removes the addresses, routes and macvlans of an earlier process. Its gates stay.</summary>
-    /// <returns>The addresses that the host had. Those of a fenced floating VIP expire with its lease.</returns>
-    public HashSet<IPAddress> RemoveStale()
+    /// <summary>Removes the addresses, routes and macvlans of an earlier process, but for sets that resume. Its gates stay.</summary>
+    /// <param name="plans">From the cached snapshot.</param>
+    public InheritedVips RemoveStale(IReadOnlyList<FloatingVipPlan> plans)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        var found = new RouteAddresses(socket).Dump().Select(address => address.Address).ToHashSet();
+        var inherited = new InheritedVips(plans, new RouteLinks(socket).Dump(), new RouteAddresses(socket).Dump(), IsOurs);
+        RemoveAllBut(inherited.Plain, socket);
+        return inherited;
+    }
+
+    /// <summary>Removes the addresses, routes and macvlans that none of these sets has.</summary>
+    public void RemoveAllBut(IReadOnlyList<FloatingVipPlan> kept, NetlinkSocket socket)
+    {
+        var keptAddresses = kept.SelectMany(plan => plan.Gate.Addresses).ToHashSet();
         foreach (var entry in journal.Entries)
-            RemoveAddresses(entry, socket);
+            RemoveAddresses(entry, socket, keptAddresses);
         // On a full disk the journal may lack them.
         var (addresses, links) = (new RouteAddresses(socket), new RouteLinks(socket));
-        var unlisted = addresses.Dump().FindAll(address => address.Protocol == VrrpInterface.VirtualProtocol);
+        var unlisted = addresses.Dump()
+            .FindAll(address => address.Protocol == VrrpInterface.VirtualProtocol && !keptAddresses.Contains(address.Address));
         unlisted.ForEach(address => addresses.DeleteIfThere(address));
         if (journal.Entries.Count == 0 && unlisted.Count == 0)
-            return found;
-        VirtualRouting.RemoveAll(socket);
+            return;
+        VirtualRouting.RemoveAll(socket, [.. kept.SelectMany(plan => plan.Members).Select(member => member.Config)]);
         // They may have another parent by now, or the mode that an earlier release gave them.
-        foreach (var macvlan in links.Dump().Where(IsOurMacvlan))
-            links.Delete(macvlan.Name);
-        return found;
+        foreach (var name in links.Dump().Where(IsOurMacvlan).Select(link => link.Name).Except(kept.SelectMany(plan => plan.Gate.Macvlans)))
+            links.Delete(name);
     }
 
     public void Clean(JournalEntry entry)
@@ -196,17 +204,19 @@ internal sealed partial class VipFootprint(
         }
     }
 
-    public void RemoveAddresses(JournalEntry entry, NetlinkSocket socket)
+    public void RemoveAddresses(JournalEntry entry, NetlinkSocket socket, IReadOnlySet<IPAddress>? kept = null)
     {
         var (links, addresses) = (new RouteLinks(socket), new RouteAddresses(socket));
         foreach (var name in entry.Addresses.Keys)
         {
             if (links.Get(name) is not { } link)
                 continue;
-            foreach (var address in addresses.Dump().Where(address => address.Interface == link.Index && entry.Owns(address)))
+            foreach (var address in addresses.Dump().Where(own => own.Interface == link.Index && entry.Owns(own) && Goes(own.Address)))
                 addresses.DeleteIfThere(address);
         }
-        held.Remove(entry.Addresses.Values.SelectMany(list => list).Select(text => VirtualAddress.Parse(text).Address));
+        held.Remove(entry.Addresses.Values.SelectMany(list => list).Select(text => VirtualAddress.Parse(text).Address).Where(Goes));
+
+        bool Goes(IPAddress address) => kept?.Contains(address) != true;
     }
 
     private static bool IsOurMacvlan(Link link) => link.Alias?.StartsWith(MacvlanMark, StringComparison.Ordinal) == true;

@@ -31,6 +31,16 @@ internal sealed class VipStateReporter(IVipNotifier notifier)
         }
     }
 
+    /// <summary>The node has been the master all along, and the previous process has told the scripts so.</summary>
+    public void Resumed(IReadOnlyList<FloatingVip> vips)
+    {
+        lock (_lock)
+        {
+            _reported = VipNotifyState.Master;
+            _told.UnionWith(vips.Select(vip => vip.Id).Append(""));
+        }
+    }
+
     /// <summary>The virtual router below a fence has entered a state. While the fence is off, that router decides who holds.</summary>
     public void RouterEntered(IReadOnlyList<FloatingVip> vips, string state)
     {

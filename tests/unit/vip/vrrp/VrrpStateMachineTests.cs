@@ -64,6 +64,18 @@ public sealed class VrrpStateMachineTests
         Assert.Equal(VrrpState.Active, _router.State);
     }
 
+    [Theory]
+    [InlineData(100, VrrpState.Active)]
+    [InlineData(0, VrrpState.Initialize)]
+    public void A_router_that_resumes_is_active_at_once_unless_it_has_a_fault(int priority, VrrpState state)
+    {
+        Given(Config with { Preempt = false, StartupDelay = TimeSpan.FromSeconds(30) });
+        At(0, new VrrpInput.PriorityChanged(priority, "tracked"));
+        At(0, new VrrpInput.Resume());
+        Assert.Equal(state, _router.State);
+        Assert.Equal(priority > 0, Says<VrrpOutput.SendAdvertisement>());
+    }
+
     [Fact]
     public void Announcements_are_repeated_after_the_delay_and_after_a_heal()
     {

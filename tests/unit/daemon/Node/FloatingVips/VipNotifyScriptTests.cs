@@ -23,6 +23,8 @@ public sealed class VipNotifyScriptTests
     [InlineData("good unfenced router-active router-backup fenced", "BACKUP MASTER BACKUP")]
     [InlineData("resuming candidate resuming holder good", "MASTER")]
     [InlineData("resuming resuming good", "BACKUP")]
+    [InlineData("resuming resumed active good backup active", "BACKUP MASTER")]
+    [InlineData("resumed active resuming stopping initialize stop", "STOP")]
     [InlineData("good active restart good backup end-refused", "BACKUP MASTER BACKUP")]
     [InlineData("good fault restart refused refused good", "BACKUP FAULT BACKUP")]
     [InlineData("good active restart refused end-refused end-refused", "BACKUP MASTER BACKUP FAULT STOP")]
@@ -84,6 +86,8 @@ public sealed class VipNotifyScriptTests
                 reporter.Observed(vips, new TrackSummary(120, word == "fault", word == "pending"), word == "drained", word == "resuming");
             else if (word is "stopping")
                 reporter.Stopping();
+            else if (word is "resumed")
+                reporter.Resumed(vips);
             else if (word is "restart")
                 reporter.Restarted(vips, vips);
             else if (word is "refused")
