@@ -18,6 +18,14 @@ public enum FenceState
     Unfenced,
 }
 
+/// <summary>Which node the virtual routers take for the VRRP master.</summary>
+public enum VrrpMaster
+{
+    None,
+    ThisNode,
+    AnotherNode,
+}
+
 /// <summary>How a guarded commit ended.</summary>
 public enum CommitOutcome
 {
@@ -113,7 +121,7 @@ public abstract record FenceOutput
 
     public sealed record AnswerPromise(string Holder, long Round, bool Granted, LeaseVersion Known) : FenceOutput;
 
-    /// <summary>Run plain VRRP (true), or stop doing so (false).</summary>
+    /// <summary>Run plain VRRP (true), or stop doing so (false). Routers that are Active stay so.</summary>
     public sealed record RunUnfenced(bool On) : FenceOutput;
 
     public sealed record Transition(FenceState From, FenceState To, string Reason) : FenceOutput;

@@ -20,14 +20,13 @@ public static partial class FenceMachine
                 Read();
             }
 
-            if (Node.State == FenceState.Unfenced && !Node.StoreSilent)
+            if (Node.State == FenceState.Unfenced && !Node.StoreSilent && !FenceRules.MayAcquireUnfenced(Node, now))
                 Refence("the managers are reachable again");
             if (Node.Pending is null && Node.PendingRead is null)
                 UseRegistry();
             Bid();
             AskPromises();
-            if (Config.Policy == StoreLossPolicy.Vrrp && Node.State is FenceState.Fenced or FenceState.Candidate && !Node.Withdrawn &&
-                Node.StoreSilent && now >= FenceRules.UnfenceAt(Node))
+            if (now >= FenceRules.UnfenceAt(Node))
                 Unfence();
         }
 
@@ -47,6 +46,12 @@ public static partial class FenceMachine
                 return;
             }
 
+            if (Node is { State: FenceState.Unfenced, StoreSilent: false })
+            {
+                Commit(CommitPurpose.Acquire, Record(NextEpoch, Pinned && Node.OwnsRecord));
+                return;
+            }
+
             if (FenceRules.AcquireAt(Node) is { } acquireAt)
             {
                 var eligible = now >= FenceRules.EligibleAt(Node);
@@ -54,8 +59,7 @@ public static partial class FenceMachine
                     eligible ? "the lease is free" : "another node holds the lease");
                 if (now >= acquireAt)
                 {
-                    Commit(CommitPurpose.Acquire,
-                        Record((Node.Lease!.Record?.Version.Epoch ?? 0) + 1, Pinned && Node.Lease.Record!.ReleasedTo == Config.Node));
+                    Commit(CommitPurpose.Acquire, Record(NextEpoch, Pinned && Node.Lease!.Record!.ReleasedTo == Config.Node));
                     return;
                 }
             }
@@ -65,6 +69,8 @@ public static partial class FenceMachine
             if (now >= Node.RenewAt)
                 Read();
         }
+
+        private long NextEpoch => (Node.Lease!.Record?.Version.Epoch ?? 0) + 1;
 
         private LeaseRecord Record(long epoch, bool pinned) =>
             Config.Record(new LeaseVersion(Node.Incarnation, epoch), Node.Priority) with { Pinned = pinned };
@@ -168,6 +174,7 @@ public static partial class FenceMachine
         {
             Alarm(
                 $"UNFENCED: {Config.VipSet} runs plain VRRP because the managers are unreachable; two nodes may hold the address at once");
+            Node = Node with { Deadline = TimeSpan.Zero, Unpinned = false };
             Transition(FenceState.Unfenced, "the managers are unreachable");
             Outputs.Add(new FenceOutput.SetGate(TimeSpan.MaxValue));
             Outputs.Add(new FenceOutput.RunUnfenced(true));
@@ -175,8 +182,10 @@ public static partial class FenceMachine
 
         private void Refence(string reason)
         {
+            Outputs.Add(new FenceOutput.Revoke(Graceful: true, reason));
             Outputs.Add(new FenceOutput.RunUnfenced(false));
             Outputs.Add(new FenceOutput.SetGate(TimeSpan.Zero));
+            Node = Node with { DefersUntil = Node.Master == VrrpMaster.AnotherNode ? now + Timing.Ttl : null };
             Transition(FenceState.Fenced, reason);
         }
 

@@ -154,7 +154,7 @@ public static partial class FenceMachine
 
         private void TakeLease(FenceInput.LeaseObserved observed)
         {
-            Node = Node with { Lease = new ObservedLease(observed.Record, observed.Revision, now) };
+            Node = Node with { Lease = new ObservedLease(observed.Record, observed.Revision, now), DefersUntil = null };
             if (Node.InDoubt < observed.Revision)
                 Node = Node with { InDoubt = null };
             if (!Node.OwnsRecord && Node.State != FenceState.Holder)
@@ -215,9 +215,14 @@ public static partial class FenceMachine
             var deadline = pending.SentAt + Timing.HolderTime(pending.Record.Ttl);
             if (Node.Priority == 0 || Node.Withdrawn)
                 Node = Node with { ReleaseWanted = true };
+            var wasUnfenced = Node.State == FenceState.Unfenced;
             if (now >= deadline || Node.ReleaseWanted)
             {
-                Transition(FenceState.Fenced, "the lease was granted too late to be used");
+                const string reason = "the lease was granted too late to be used";
+                if (wasUnfenced)
+                    Refence(reason);
+                else
+                    Transition(FenceState.Fenced, reason);
                 return;
             }
 
@@ -231,6 +236,8 @@ public static partial class FenceMachine
             };
             Transition(FenceState.Holder, $"acquired the lease (lease number {Node.Version})");
             Outputs.Add(new FenceOutput.SetGate(deadline));
+            if (wasUnfenced)
+                Outputs.Add(new FenceOutput.RunUnfenced(false));
             Outputs.Add(new FenceOutput.Permit(Node.Version, deadline));
         }
 

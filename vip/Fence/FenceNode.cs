@@ -94,6 +94,12 @@ public sealed record FenceNode
     /// <summary>An operation on the registry went unanswered and none has been answered since.</summary>
     public bool StoreSilent { get; init; }
 
+    /// <summary>With <see cref="StoreLossPolicy.Vrrp"/>: set by the caller before each step.</summary>
+    public VrrpMaster Master { get; init; }
+
+    /// <summary>Until then, or until the lease changes, it is left to the node that was the master without the registry.</summary>
+    public TimeSpan? DefersUntil { get; init; }
+
     /// <summary>This node's lease is to be given back as soon as the registry can be written.</summary>
     public bool ReleaseWanted { get; init; }
     public string? ReleaseTo { get; init; }
@@ -151,6 +157,8 @@ public sealed record FenceNode
                 At(read.SentAt + timing.CommitTimeout);
             if (Pending is null && PendingRead is null)
                 At(RenewAt);
+            if (FenceRules.UnfenceAt(this) is { } unfenceAt)
+                At(unfenceAt);
             if (State == FenceState.Holder)
             {
                 At(Deadline);
@@ -163,8 +171,6 @@ public sealed record FenceNode
                 At(acquireAt);
             if (OutranksSince is { } since)
                 At(Later(since + Config.PreemptDelay, NextBidAt));
-            if (Config.Policy == StoreLossPolicy.Vrrp && StoreSilent && State != FenceState.Unfenced && !Withdrawn)
-                At(FenceRules.UnfenceAt(this));
             return next;
         }
     }

@@ -44,12 +44,24 @@ public static class FenceRules
     {
         if (node.Priority == 0 || node.Withdrawn || node.ReleaseWanted || node.State is FenceState.Holder or FenceState.Unfenced)
             return null;
-        return EligibleAt(node) is { } eligible ? eligible + RankDelay(node) : null;
+        return EligibleAt(node) is { } eligible ? Later(eligible + RankDelay(node), node.DefersUntil ?? TimeSpan.MinValue) : null;
     }
 
-    /// <summary>With <see cref="StoreLossPolicy.Vrrp"/>: when the registry counts as lost.</summary>
-    public static TimeSpan UnfenceAt(FenceNode node) =>
-        node.LastContact + node.Config.Timing.CandidateTime(node.Config.Timing.Ttl);
+    /// <summary>With <see cref="StoreLossPolicy.Vrrp"/>: when the registry counts as lost; null: it does not.</summary>
+    public static TimeSpan? UnfenceAt(FenceNode node)
+    {
+        if (node.Config.Policy != StoreLossPolicy.Vrrp || !node.StoreSilent || node.Withdrawn || node.State == FenceState.Unfenced)
+            return null;
+        var timing = node.Config.Timing;
+        if (node.State != FenceState.Holder)
+            return node.LastContact + timing.CandidateTime(timing.Ttl);
+        // Before the kernel shuts the gate, so that clients see no gap.
+        return node.Master == VrrpMaster.ThisNode ? node.Deadline - timing.RenewInterval / 2 : null;
+    }
+
+    /// <summary>Whether an unfenced node keeps the addresses while it asks the registry, which is back, for the lease.</summary>
+    public static bool MayAcquireUnfenced(FenceNode node, TimeSpan now) =>
+        node is { Master: VrrpMaster.ThisNode, Priority: > 0, ReleaseWanted: false } && now >= EligibleAt(node);
 
     private const long FirstIncarnation = 1;
 

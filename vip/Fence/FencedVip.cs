@@ -122,7 +122,8 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
 
     private void Step(FenceInput input)
     {
-        var (node, outputs) = FenceMachine.Step(_node, BootClock.Now, input);
+        var before = _config.Policy == StoreLossPolicy.Vrrp ? _node with { Master = Master() } : _node;
+        var (node, outputs) = FenceMachine.Step(before, BootClock.Now, input);
         Volatile.Write(ref _node, node);
         foreach (var output in outputs)
         {
@@ -133,6 +134,9 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
         if (node.Withdrawn)
             CheckReleased();
     }
+
+    private VrrpMaster Master() => Routers[0].State == VrrpState.Active ? VrrpMaster.ThisNode
+        : Routers[0].RecentMaster(BootClock.Now) is null ? VrrpMaster.None : VrrpMaster.AnotherNode;
 
     private void CheckReleased()
     {
@@ -198,8 +202,6 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
     {
         if (on)
             _runner.RefreshAddresses(null);
-        if (!on)
-            _runner.StepNow(null, new VrrpInput.Revoke(Graceful: true, "the managers are reachable again"));
         for (var i = 0; i < _runner.Routers.Length; i++)
             _runner.StepNow(i, new VrrpInput.Reconfigured(_runner.Routers[i].Config with { Fenced = !on }));
     }

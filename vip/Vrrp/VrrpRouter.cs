@@ -52,6 +52,9 @@ public sealed record VrrpRouter
     /// segment.</summary>
     public TimeSpan? AssertedAt { get; init; }
 
+    /// <summary>Until then it yields to any priority: it has stayed Active past its lease, which another node may acquire.</summary>
+    public TimeSpan? YieldsUntil { get; init; }
+
     public TimeSpan LastTransitionAt { get; init; }
     public string LastTransitionReason { get; init; } = "";
 
@@ -60,6 +63,12 @@ public sealed record VrrpRouter
 
     /// <summary>When <see cref="VrrpInput.TimersDue"/> is wanted; null: never.</summary>
     public TimeSpan? NextTimer => Earliest(AdverTimer, Earliest(ActiveDownTimer, AnnounceTimer));
+
+    /// <summary>The newest advertisement of a master that still counts as alive, whatever this router's state; null: none.</summary>
+    public VrrpAdvertisement? RecentMaster(TimeSpan now) => Heard.Values
+        .Where(heard => heard.Advertisement is { Refusal: VrrpPacketError.None, Priority: > 0 }
+            && now - heard.At < 3.5 * VrrpTimers.FromCentiseconds(heard.Advertisement.IntervalCs))
+        .MaxBy(heard => heard.At)?.Advertisement;
 
     public static VrrpRouter Create(VrrpConfig config, IPAddress localAddress) => new()
     {

@@ -193,7 +193,7 @@ public static class VrrpStateMachine
                 return;
             }
 
-            var loses = advertisement.Priority > Router.Priority ||
+            var loses = advertisement.Priority > Router.Priority || now < Router.YieldsUntil ||
                 (advertisement.Priority == Router.Priority && CompareAddresses(advertisement.Source, Router.LocalAddress) > 0);
             if (!loses)
             {
@@ -308,6 +308,8 @@ public static class VrrpStateMachine
                 RestartActiveDownTimer(Later(now, Router.StartupUntil));
             if (Router.State != VrrpState.Active)
                 return;
+            if (before.Fenced && !config.Fenced)
+                Router = Router with { YieldsUntil = now + VrrpRouter.FormerFor };
             var gone = before.Owned.Except(config.Owned).ToArray();
             var come = config.Owned.Except(before.Owned).ToArray();
             if (gone.Length > 0)
@@ -326,7 +328,7 @@ public static class VrrpStateMachine
         private void BecomeActive(string reason)
         {
             Transition(VrrpState.Active, reason);
-            Router = Router with { ActiveDownTimer = null, ActiveRouter = null, PreemptAt = null };
+            Router = Router with { ActiveDownTimer = null, ActiveRouter = null, PreemptAt = null, YieldsUntil = null };
             Advertise();
             Outputs.Add(new VrrpOutput.AddAddresses(Config.Owned));
             Outputs.Add(new VrrpOutput.Announce(Config.Announcements.Count));

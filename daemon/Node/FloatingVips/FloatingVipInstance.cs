@@ -150,10 +150,7 @@ internal sealed class FloatingVipInstance : IDisposable
     {
         var router = Routers()[0];
         // A router with a fault follows nobody, but still hears the master.
-        return router.State != VrrpState.Initialize ? router.ActiveRouter : router.Heard.Values
-            .Where(heard => heard.Advertisement is { Refusal: VrrpPacketError.None, Priority: > 0 }
-                && now - heard.At < 3.5 * VrrpTimers.FromCentiseconds(heard.Advertisement.IntervalCs))
-            .MaxBy(heard => heard.At)?.Advertisement;
+        return router.State != VrrpState.Initialize ? router.ActiveRouter : router.RecentMaster(now);
     }
 
     /// <summary>Why the takeover program of a floating VIP has not succeeded on this holder; null: it has, or has not failed yet.</summary>

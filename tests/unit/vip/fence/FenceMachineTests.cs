@@ -364,6 +364,91 @@ public sealed class FenceMachineTests
     }
 
     [Fact]
+    public void A_master_keeps_the_addresses_when_the_registry_is_lost_and_when_it_returns()
+    {
+        var said = LoseRegistryAsMaster();
+        Assert.True(_now < TimeSpan.FromSeconds(0.2) + FenceTiming.Default.HolderTime(FenceTiming.Default.Ttl));
+        Assert.Equal([new FenceOutput.SetGate(TimeSpan.MaxValue)], said.Where(o => o is FenceOutput.SetGate or FenceOutput.Revoke));
+
+        AnswerRead(20);
+        Assert.Equal(new LeaseVersion(1, 2), Assert.IsType<FenceOutput.Commit>(Assert.Single(_said)).Record.Version);
+        CommitSucceeds(20.1);
+
+        Assert.Equal(FenceState.Holder, _node.State);
+        Assert.Equal(_node.Deadline, Says<FenceOutput.SetGate>().Deadline);
+        Assert.False(Says<FenceOutput.RunUnfenced>().On);
+        Assert.DoesNotContain(_said, o => o is FenceOutput.Revoke);
+    }
+
+    [Fact]
+    public void An_unfenced_master_gives_up_at_once_if_another_node_has_the_lease()
+    {
+        LoseRegistryAsMaster();
+
+        See(20, HeldBy("b", 2));
+
+        Assert.Equal(FenceState.Fenced, _node.State);
+        Assert.True(Says<FenceOutput.Revoke>().Graceful);
+        Assert.Equal(TimeSpan.Zero, Says<FenceOutput.SetGate>().Deadline);
+    }
+
+    [Fact]
+    public void An_unfenced_master_shuts_its_gate_if_the_lease_comes_too_late()
+    {
+        LoseRegistryAsMaster();
+        AnswerRead(20);
+
+        CommitSucceeds(30);
+
+        Assert.NotEqual(FenceState.Unfenced, _node.State);
+        Assert.Equal(TimeSpan.Zero, Says<FenceOutput.SetGate>().Deadline);
+    }
+
+    [Theory]
+    [InlineData(VrrpMaster.AnotherNode, false)]
+    [InlineData(VrrpMaster.None, true)]
+    public void When_the_registry_returns_a_backup_leaves_the_lease_to_a_master_for_a_while(VrrpMaster master, bool acquiresAtOnce)
+    {
+        Given(Config with { Policy = StoreLossPolicy.Vrrp });
+        At(0, new FenceInput.Started());
+        See(0.001, HeldBy("b", 1));
+        RunUntilUnfenced();
+        _node = _node with { Master = master };
+
+        AnswerRead(20);
+
+        Assert.Equal(acquiresAtOnce, _said.Any(o => o is FenceOutput.Commit));
+        Assert.True(FenceRules.AcquireAt(_node) <= TimeSpan.FromSeconds(24));
+    }
+
+    private List<FenceOutput> LoseRegistryAsMaster()
+    {
+        Given(Config with { Policy = StoreLossPolicy.Vrrp });
+        BecomeHolder();
+        _node = _node with { Master = VrrpMaster.ThisNode };
+        return RunUntilUnfenced();
+    }
+
+    private List<FenceOutput> RunUntilUnfenced()
+    {
+        List<FenceOutput> said = [];
+        while (_node.State != FenceState.Unfenced && _now < TimeSpan.FromSeconds(10))
+        {
+            At(_node.NextTimer.TotalSeconds, new FenceInput.TimersDue());
+            said.AddRange(_said);
+        }
+        Assert.Equal(FenceState.Unfenced, _node.State);
+        return said;
+    }
+
+    // The lease is as this node last saw it.
+    private void AnswerRead(double seconds)
+    {
+        At(seconds, new FenceInput.TimersDue());
+        At(seconds, new FenceInput.LeaseObserved(_node.Lease!.Record, _revision, 1, _node.PendingRead!.Value.Id));
+    }
+
+    [Fact]
     public void Timing_that_leaves_no_room_is_refused()
     {
         var bad = FenceTiming.Default with { Ttl = TimeSpan.FromSeconds(1.5) };

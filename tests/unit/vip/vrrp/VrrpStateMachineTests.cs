@@ -344,6 +344,22 @@ public sealed class VrrpStateMachineTests
         Assert.True(Says<VrrpOutput.RemoveAddresses>());
     }
 
+    [Theory]
+    [InlineData(11, VrrpState.Backup)]
+    [InlineData(16, VrrpState.Active)]
+    public void A_holder_that_stays_active_without_its_lease_yields_to_the_next_holder_at_first(int heardAt, VrrpState state)
+    {
+        Given(Config with { Fenced = true });
+        At(0, new VrrpInput.Startup());
+        At(0, new VrrpInput.Permit("lease"));
+        At(10, new VrrpInput.Reconfigured(Config));
+        Assert.Equal(VrrpState.Active, _router.State);
+
+        At(heardAt, Advert(Lower, 50));
+
+        Assert.Equal(state, _router.State);
+    }
+
     /// <summary>keepalived answers a lower priority at once, as this one does: together they filled the segment.</summary>
     [Fact]
     public void A_rival_that_insists_is_answered_once_an_interval()
