@@ -36,6 +36,9 @@ public sealed class VrrpInterface : IDisposable
     private readonly AddressFamily _family;
     private IPAddress? _preferred;
 
+    // What announcements give out. Reading it for each one would hold up advertisements while something else has the rtnl lock.
+    private MacAddress? _mac;
+
     /// <exception cref="KernelException">No such interface, or the kernel refused a socket.</exception>
     public VrrpInterface(VrrpConfig config, string interfaceName, string? addressInterface = null)
     {
@@ -97,6 +100,7 @@ public sealed class VrrpInterface : IDisposable
     {
         var there = _addresses.Dump();
         var link = _links.Get(_addressLink.Index);
+        _mac = link?.Mac;
         var usable = OnMacvlan && link is { IsUp: false } ? [] : there.FindAll(a => a.Interface == _addressLink.Index);
         var restored = _lifetimes.TakeRestored();
         var primary = Primary(there, virtualAddresses, current);
@@ -141,6 +145,7 @@ public sealed class VrrpInterface : IDisposable
     /// <exception cref="NetlinkException">Any other refusal.</exception>
     public void Remove(IReadOnlyCollection<VirtualAddress> addresses, bool all = true)
     {
+        _mac = null;
         try
         {
             _lifetimes.Remove([.. addresses.Select(Configured)]);
@@ -164,8 +169,8 @@ public sealed class VrrpInterface : IDisposable
     /// <summary>Announces each address.</summary>
     public void Announce(IEnumerable<VirtualAddress> addresses, int count)
     {
-        // Read at every burst: a bond or a bridge takes another MAC address with its ports.
-        if (_links.Get(_addressLink.Index) is not { Mac: { } mac })
+        // A bond or a bridge takes another MAC address with its ports: Look follows that, and Remove forgets it.
+        if ((_mac ??= _links.Get(_addressLink.Index)?.Mac) is not { } mac)
             return;
         foreach (var address in addresses)
         {
