@@ -1,50 +1,48 @@
 namespace OverlayNet.Vip.Health;
 
-/// <summary>What the clients of one node see of one real server at present.</summary>
+/// <summary>The current connections of one node's clients to one backend.</summary>
 /// <param name="Observer">The clients' node.</param>
-/// <param name="Flows">Connections to it that were looked at.</param>
-/// <param name="Troubled">Of those, how many are unanswered, retransmitting or were reset.</param>
-public readonly record struct PassiveSight(string Observer, string Id, int Flows, int Troubled);
+/// <param name="Troubled">How many of the <paramref name="Flows"/> are unanswered, retransmitting or were reset.</param>
+public readonly record struct PassiveSample(string Observer, string Id, int Flows, int Troubled);
 
-/// <summary>A real server that clients fare badly with, worst first where several are.</summary>
-public readonly record struct Outlier(string Id, int Flows, int Troubled);
+/// <summary>A backend to which many client connections fail.</summary>
+public readonly record struct Outlier(string Id, int Flows, int Troubled)
+{
+    public double FailureRate => (double)Troubled / Flows;
+}
 
-/// <summary>
-/// Passive signals: whom real clients fare badly with, while they fare well with others, and how many of those may be ejected. Pure.
-/// </summary>
+/// <summary>Outlier detection: finds the backends to which connections fail while those to the others work. Pure.</summary>
 public static class Outliers
 {
-    /// <summary>Fewer troubled connections than this say nothing: clients end theirs for reasons of their own.</summary>
+    /// <summary>Fewer failed connections prove nothing: clients also end connections for reasons of their own.</summary>
     public const int MinTroubled = 5;
 
-    /// <summary>Never more of a service than this, whatever is asked for: passive signals are the clients' view, not proof.</summary>
+    /// <summary>The largest share of a service that can be ejected, because the clients' view is no proof.</summary>
     public const int MaxPercent = 10;
 
     /// <summary>
-    /// Half of the connections to it, or more, are in trouble. A node whose clients fare so with most of the service is set aside: then it
-    /// is their own path. What they have no connection to now counts as well: most are over before anybody looks.
+    /// The backends to which at least half of the connections fail, the worst first. A node that sees this for most of the service is
+    /// ignored, since its own path is at fault. Backends without a sample count as working: most connections end before they are sampled.
     /// </summary>
-    /// <param name="members">How many endpoints the service has.</param>
-    public static IReadOnlyList<Outlier> Find(int members, IEnumerable<PassiveSight> sights)
+    /// <param name="members">How many backends the service has.</param>
+    public static IReadOnlyList<Outlier> Find(int members, IEnumerable<PassiveSample> samples)
     {
-        var believed = sights.GroupBy(sight => sight.Observer).Where(of => of.Count(Bad) * 2 <= members).SelectMany(of => of);
+        var trusted = samples.GroupBy(sample => sample.Observer).Where(node => node.Count(IsBad) * 2 <= members).SelectMany(node => node);
         return
         [
-            .. believed.GroupBy(sight => sight.Id).Select(
-                of => new Outlier(of.Key, of.Sum(sight => sight.Flows), of.Sum(sight => sight.Troubled)))
+            .. trusted.GroupBy(sample => sample.Id)
+                .Select(backend => new Outlier(backend.Key, backend.Sum(sample => sample.Flows), backend.Sum(sample => sample.Troubled)))
                 .Where(outlier => outlier.Troubled >= MinTroubled && outlier.Troubled * 2 >= outlier.Flows)
-                .OrderByDescending(outlier => (double)outlier.Troubled / outlier.Flows).ThenBy(outlier => outlier.Id,
-                    StringComparer.Ordinal),
+                .OrderByDescending(outlier => outlier.FailureRate).ThenBy(outlier => outlier.Id, StringComparer.Ordinal),
         ];
 
-        static bool Bad(PassiveSight sight) => sight.Troubled > 0 && sight.Troubled * 2 >= sight.Flows;
+        static bool IsBad(PassiveSample sample) => sample.Troubled > 0 && sample.Troubled * 2 >= sample.Flows;
     }
 
-    /// <summary>How many may be ejected now. Whatever is out already, for whatever reason, counts: passive signals never deepen a failure
-    /// that others have begun.</summary>
-    /// <param name="members">Endpoints of the service that would serve if they were well.</param>
-    /// <param name="without">Of those, how many do not serve.</param>
-    /// <param name="percent">Of the members that may be out at most, 0-<see cref="MaxPercent"/>; 0: nobody is ejected.</param>
-    public static int Room(int members, int without, int percent) =>
-        Math.Max(0, (members * Math.Min(percent, MaxPercent) / 100) - without);
+    /// <summary>Backends that are withdrawn for other reasons count against the limit, so that ejection never deepens an outage.</summary>
+    /// <param name="members">The service's backends that would serve if they were healthy.</param>
+    /// <param name="withdrawn">How many of those do not serve.</param>
+    /// <param name="percent">The limit, from 0 to <see cref="MaxPercent"/>.</param>
+    public static int MaxEjections(int members, int withdrawn, int percent) =>
+        Math.Max(0, (members * Math.Min(percent, MaxPercent) / 100) - withdrawn);
 }

@@ -1,7 +1,6 @@
 namespace OverlayNet.Vip.Health;
 
-/// <summary>When so few of a service's endpoints are good that sending traffic to those alone would only bring them down, or there are
-/// none.</summary>
+/// <summary>Panic mode: no backend of a service is healthy, or so few that its traffic would overload them.</summary>
 public static class Panic
 {
     /// <param name="serving">Endpoints that pass.</param>

@@ -1,9 +1,9 @@
 namespace OverlayNet.Vip.Health;
 
-/// <summary>Whether a prober should believe itself: when most of its targets are silent at once, it is more likely its own path.</summary>
+/// <summary>If most of a prober's targets time out at once, its own path is more likely at fault, and its results are ignored.</summary>
 public static class ProberTrust
 {
-    /// <summary>With fewer targets, one or two deaths are most of them.</summary>
+    /// <summary>With fewer targets, a single failed host can be the majority.</summary>
     public const int MinTargets = 3;
 
     /// <param name="silent">Targets whose last probe got no answer at all; refusals and wrong answers prove that the path works.</param>

@@ -6,30 +6,30 @@ namespace OverlayNet.Vip.Health;
 public sealed record GuardedMember(string Id, bool Serving, IReadOnlyList<string> Subsets);
 
 /// <summary>
-/// Which of the members about to go must be looked at again, because more of the service, or of one of its subsets, would go at
-/// once than is credible. A subset counts for itself: a service of many instances is empty for those who select the few that went.
+/// Finds the withdrawals that need confirmation, because too much of the service, or of one of its subsets, would leave at once. Subsets
+/// count separately: clients that select one have no other backends. Pure.
 /// </summary>
 public static class ShrinkGuard
 {
-    /// <param name="leaving">Ids that would go in one revision.</param>
-    /// <param name="percent">At most this share may go unquestioned, 0-100.</param>
-    /// <returns>Ids whose going needs to be confirmed, each with the subset that would shrink; "" stands for the whole service.</returns>
+    /// <param name="leaving">The ids that would be withdrawn in one revision.</param>
+    /// <param name="percent">The share that may leave without confirmation, 0-100.</param>
+    /// <returns>The ids that need confirmation, each with the subset that would shrink; "" stands for the whole service.</returns>
     public static IReadOnlyDictionary<string, string> Questioned(IReadOnlyList<GuardedMember> members, IReadOnlySet<string> leaving,
         int percent)
     {
         var questioned = new Dictionary<string, string>();
-        Look("", members);
+        Check("", members);
         foreach (var subset in members.SelectMany(member => member.Subsets).Distinct())
-            Look(subset, [.. members.Where(member => member.Subsets.Contains(subset))]);
+            Check(subset, [.. members.Where(member => member.Subsets.Contains(subset))]);
         return questioned;
 
-        void Look(string subset, IReadOnlyList<GuardedMember> of)
+        void Check(string subset, IReadOnlyList<GuardedMember> group)
         {
-            var serving = of.Count(member => member.Serving);
-            var going = of.Where(member => member.Serving && leaving.Contains(member.Id)).ToList();
-            if (going.Count * 100 <= serving * percent)
+            var serving = group.Count(member => member.Serving);
+            var withdrawn = group.Where(member => member.Serving && leaving.Contains(member.Id)).ToList();
+            if (withdrawn.Count * 100 <= serving * percent)
                 return;
-            foreach (var member in going)
+            foreach (var member in withdrawn)
                 questioned.TryAdd(member.Id, subset);
         }
     }

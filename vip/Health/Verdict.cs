@@ -1,6 +1,6 @@
 namespace OverlayNet.Vip.Health;
 
-/// <summary>What a prober believes of a target.</summary>
+/// <summary>A prober's conclusion from its recent results for a target.</summary>
 public enum Verdict
 {
     /// <summary>Too few results yet: nothing follows from it.</summary>
@@ -20,7 +20,7 @@ public enum ProbeOutcome
     Refused,
     BadAnswer,
 
-    /// <summary>The listening process ended and nobody took its place: final, no further failures are waited for.</summary>
+    /// <summary>The listening process has ended without a successor. One such result is enough.</summary>
     Gone,
 }
 
@@ -29,7 +29,7 @@ public enum ProbeOutcome
 /// <param name="Fails">Failures in a row; 0 after a success.</param>
 public readonly record struct RiseFall(Verdict Verdict, int Passes, int Fails)
 {
-    /// <summary>The first failures have come and may become a verdict: time to ask others.</summary>
+    /// <summary>The first failures have come and may become a verdict: time to ask other nodes.</summary>
     public bool Suspect => Fails > 0 && Verdict != Verdict.Failing;
 
     public static bool IsSuccess(ProbeOutcome outcome) => outcome is ProbeOutcome.Pass or ProbeOutcome.Warn;

@@ -6,12 +6,12 @@ using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Api;
 
-/// <summary>Routes of health: reports of agents, what managers ask of them, an application's own word, drains, backends.</summary>
+/// <summary>Routes of health: the nodes' reports and probe tasks, applications' TTL checks, drains and backends.</summary>
 internal static class HealthRoutes
 {
     // Below the 8 s for which an agent waits for any answer: after those it takes the manager for failed, and connects again.
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(6),
-        MaxWait = TimeSpan.FromSeconds(30), DrainLook = TimeSpan.FromMilliseconds(100);
+        MaxWait = TimeSpan.FromSeconds(30), DrainPoll = TimeSpan.FromMilliseconds(100);
 
     public static IReadOnlyList<ApiRoute> Manager { get; } =
     [
@@ -20,7 +20,7 @@ internal static class HealthRoutes
         ManagersApi.ShareHealth.Accept((call, shared) =>
         {
             foreach (var report in shared.Reports)
-                call.Desk.Report(report, direct: false);
+                call.Health.Report(report, isDirect: false);
         }),
         AgentsApi.ProbeTasks.Answer(ProbesAsync).ForOwnNode(),
         EndpointsApi.Drain.Answer(DrainAsync),
@@ -75,7 +75,7 @@ internal static class HealthRoutes
         call.RequireNodeOfPath(report.NodeId);
         call.MayActFor(report.NodeId);
         call.Manager.Part?.Health.Pass(report);
-        return call.Desk.Report(report);
+        return call.Health.Report(report);
     }
 
     private static async Task<ProbeTasks> ProbesAsync(ApiCall call)
@@ -84,7 +84,7 @@ internal static class HealthRoutes
         using var ends = call.BeginStream();
         try
         {
-            return await call.Desk.TasksAsync(call.Route("id"), call.Number("after") ?? -1, Timeout, ends.Token);
+            return await call.Health.TasksAsync(call.Route("id"), call.Number("after") ?? -1, Timeout, ends.Token);
         }
         catch (OperationCanceledException) when (!call.Aborted.IsCancellationRequested)
         {
@@ -96,13 +96,13 @@ internal static class HealthRoutes
     {
         var until = call.Services.Time.GetTimestamp() +
             (long)(WaitOf(call).TotalSeconds * call.Services.Time.TimestampFrequency);
-        var desk = call.Desk;
+        var health = call.Health;
         while (true)
         {
-            var report = desk.Drain(Resolve.Server(call.Current, call.Route("ref"), call.Query("network")));
+            var report = health.Drain(Resolve.Server(call.Current, call.Route("ref"), call.Query("network")));
             if (report.Done || call.Services.Time.GetTimestamp() >= until)
                 return report;
-            await Task.Delay(DrainLook, call.Services.Time, call.Aborted);
+            await Task.Delay(DrainPoll, call.Services.Time, call.Aborted);
         }
     }
 }

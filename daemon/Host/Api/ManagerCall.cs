@@ -23,7 +23,7 @@ internal static class ManagerCall
         public JoinService Join => call.Manager.Join ?? throw call.NotManager();
 
         /// <exception cref="RegistryException">409: this node is a worker.</exception>
-        public HealthDesk Desk => call.Manager.Desk ?? throw call.NotManager();
+        public HealthController Health => call.Manager.Health ?? throw call.NotManager();
 
         /// <exception cref="RegistryException">409: this node is a worker.</exception>
         public ManagerPart Part => call.Manager.Part ?? throw call.NotManager();

@@ -7,11 +7,12 @@ namespace OverlayNet.Daemon.Health;
 /// Chooses the nodes that confirm a backend's failure. Every manager chooses the same ones, for as long as they can probe. When half of a
 /// large cluster is silent, this runs for thousands of backends, so each considers only its neighbours on a hash ring. Pure.
 /// </summary>
-/// <param name="able">The ids of the nodes whose probes count. Read at the first choice.</param>
-internal sealed class ProbingPeers(Snapshot snapshot, IEnumerable<string> able)
+/// <param name="candidates">The ids of the nodes whose probes count. Read at the first choice.</param>
+internal sealed class ProbingPeers(Snapshot snapshot, IEnumerable<string> candidates)
 {
     private const int MinCandidates = 8;
-    private readonly Lazy<List<(long Position, string Id)>> _nodes = new(() => [.. able.Select(id => (PositionOf(id), id)).Order()]);
+    private readonly Lazy<List<(long Position, string Id)>> _nodes =
+        new(() => [.. candidates.Select(id => (PositionOf(id), id)).Order()]);
     private readonly Dictionary<string, List<Member>> _rings = [];
 
     /// <param name="joinedByUnixMs">Nodes that joined the backend's network later are left out.</param>

@@ -21,7 +21,7 @@ public sealed record ManagerApiServices(ClusterRegistry? OwnRegistry, ClusterSec
     public Func<Func<PortRange, PortHolder?>?>? NewPortHolderFinder { get; init; }
 
     /// <summary>Null on a worker.</summary>
-    internal HealthDesk? Desk { get; init; }
+    internal HealthController? Health { get; init; }
 
     /// <summary>What this node knows of checks; null: nothing.</summary>
     public IHealthViews? HealthViews { get; init; }

@@ -218,8 +218,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private async Task StopAsync()
     {
         await _loops.DisposeAsync();
-        if (_services?.Desk is { } desk)
-            await desk.DisposeAsync();
+        if (_services?.Health is { } health)
+            await health.DisposeAsync();
         if (Registry is { } registry)
             await registry.DisposeAsync();
     }
@@ -259,8 +259,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         if (IsWorking)
             await TryAsync(async () => _trust = await secrets.TrustAsync(_loops.Stopping));
         var logger = _loggers.CreateLogger<ManagerApiServices>();
-        var desk = new HealthDesk(Registry, new HealthDeskOptions(), _events, _time, _loggers.CreateLogger<HealthDesk>());
-        desk.Start();
+        var health = new HealthController(Registry, _events, _time, _loggers);
+        health.Start();
         var hold = new OfferHold(Registry, () => Registry.IsRolledBack, _time);
         var federation = new PeerFollower(Registry, secrets, hold, NodeId, _time);
         Volatile.Write(ref _services,
@@ -271,11 +271,11 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 Removal = new ManagerRemoval(Store, Registry, NodeId, IsServing, _time),
                 Audit = _audit,
                 NoticeLostNode = Rollback.Notice,
-                Desk = desk,
+                Health = health,
                 Federation = federation,
                 PassToPeer = federation.PassOnAsync,
                 AdmitPeerChange = hold.AdmitChangeAsync,
-                HealthViews = desk,
+                HealthViews = health,
                 PeerRoutes = () => _node.PeerRoutes,
                 Flows = _node.ReadFlows,
                 NewPortHolderFinder = () => _node.IsWitness ? null

@@ -94,7 +94,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
             Wait.Until("others look after its " +
                 "endpoints", () => ((string?)health.Apis[0].Backend(service.Name, service.Backends[1].Name)["held"])?.Contains("no heartbeat",
                     StringComparison.Ordinal) == true);
-            // HealthDeskOptions.WithdrawAfter (4 s) has no setting.
+            // HealthInput.WithdrawAfter (4 s) has no setting.
             Wait.Until("longer than a dead host would take", () => Stopwatch.GetElapsedTime(frozenAt) > TimeSpan.FromSeconds(8),
                 TimeSpan.FromSeconds(15));
             Assert.Equal("healthy", health.Apis[0].State(service.Name, service.Backends[1].Name));
@@ -106,7 +106,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
             var backend = service.Backends[2];
             Wait.Until("its endpoints are out",
                 () => health.Apis.Take(2).All(api => api.IsOut(service.Name, backend.Name, backend.Address!)));
-            // HealthDeskTests has the limit of six seconds, by a fake clock.
+            // HealthControllerTests has the limit of six seconds, by a fake clock.
             Latency.Report(output, "backends of a dead host removed", Stopwatch.GetElapsedTime(since), 6);
             Assert.Equal("unreachable", health.Apis[0].State(service.Name, backend.Name));
             // By what its peers found, not by the timeout of 30 s for its heartbeats.
@@ -131,7 +131,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
     public void A_frozen_registry_removes_nobody()
     {
         using var service = health.Service("http:/", "--health-interval", "500ms");
-        // Twice HealthDeskOptions.WithdrawAfter, which has no setting.
+        // Twice HealthInput.WithdrawAfter, which has no setting.
         Freeze(TimeSpan.FromSeconds(8));
         Assert.All(service.Backends, backend => Assert.Equal("healthy", health.Apis[1].State(service.Name, backend.Name)));
     }

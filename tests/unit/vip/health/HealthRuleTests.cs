@@ -72,26 +72,26 @@ public sealed class HealthRuleTests
 
     [Theory]
     // Owner's verdict and last result, trusted; peers asked, passing, failing, overdue; confirm.
-    [InlineData(Verdict.Passing, ProbeOutcome.NoAnswer, true, 2, 0, 0, false, false, Ruling.Keep)]
-    [InlineData(Verdict.Failing, ProbeOutcome.Refused, true, 2, 0, 0, false, false, Ruling.Withdraw)]
-    [InlineData(Verdict.Failing, ProbeOutcome.Refused, true, 2, 0, 0, false, true, Ruling.Wait)]
-    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 0, 0, 0, false, false, Ruling.Withdraw)]
-    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 2, 0, 1, false, false, Ruling.Wait)]
-    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 2, 0, 0, true, false, Ruling.Withdraw)]
-    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 2, 0, 2, false, false, Ruling.Withdraw)]
-    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 2, 1, 1, false, false, Ruling.Withdraw)]
-    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 2, 2, 0, false, false, Ruling.OneSided)]
-    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 1, 1, 0, false, false, Ruling.OneSided)]
-    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, false, 0, 0, 0, false, false, Ruling.Keep)]
-    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, false, 2, 0, 2, false, false, Ruling.Withdraw)]
-    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, false, 2, 2, 0, false, false, Ruling.OneSided)]
-    [InlineData(Verdict.Unknown, ProbeOutcome.NoAnswer, false, 2, 0, 2, false, false, Ruling.Withdraw)]
-    [InlineData(Verdict.Unknown, ProbeOutcome.NoAnswer, false, 2, 2, 0, false, false, Ruling.Keep)]
-    [InlineData(Verdict.Failing, ProbeOutcome.Pass, true, 0, 0, 0, false, false, Ruling.Keep)]
-    [InlineData(Verdict.Failing, ProbeOutcome.Warn, true, 0, 0, 0, false, true, Ruling.Keep)]
+    [InlineData(Verdict.Passing, ProbeOutcome.NoAnswer, true, 2, 0, 0, false, false, HealthDecision.Keep)]
+    [InlineData(Verdict.Failing, ProbeOutcome.Refused, true, 2, 0, 0, false, false, HealthDecision.Withdraw)]
+    [InlineData(Verdict.Failing, ProbeOutcome.Refused, true, 2, 0, 0, false, true, HealthDecision.Wait)]
+    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 0, 0, 0, false, false, HealthDecision.Withdraw)]
+    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 2, 0, 1, false, false, HealthDecision.Wait)]
+    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 2, 0, 0, true, false, HealthDecision.Withdraw)]
+    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 2, 0, 2, false, false, HealthDecision.Withdraw)]
+    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 2, 1, 1, false, false, HealthDecision.Withdraw)]
+    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 2, 2, 0, false, false, HealthDecision.OneSided)]
+    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, true, 1, 1, 0, false, false, HealthDecision.OneSided)]
+    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, false, 0, 0, 0, false, false, HealthDecision.Keep)]
+    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, false, 2, 0, 2, false, false, HealthDecision.Withdraw)]
+    [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, false, 2, 2, 0, false, false, HealthDecision.OneSided)]
+    [InlineData(Verdict.Unknown, ProbeOutcome.NoAnswer, false, 2, 0, 2, false, false, HealthDecision.Withdraw)]
+    [InlineData(Verdict.Unknown, ProbeOutcome.NoAnswer, false, 2, 2, 0, false, false, HealthDecision.Keep)]
+    [InlineData(Verdict.Failing, ProbeOutcome.Pass, true, 0, 0, 0, false, false, HealthDecision.Keep)]
+    [InlineData(Verdict.Failing, ProbeOutcome.Warn, true, 0, 0, 0, false, true, HealthDecision.Keep)]
     public void Verdicts_are_combined(Verdict owner, ProbeOutcome outcome, bool trusted, int asked, int passing, int failing, bool overdue,
-        bool confirm, Ruling ruling) =>
-            Assert.Equal(ruling, Jury.Judge(new Ballot(owner, outcome, trusted, asked, passing, failing, overdue), confirm));
+        bool confirm, HealthDecision decision) =>
+            Assert.Equal(decision, QuorumPolicy.Decide(new Votes(owner, outcome, trusted, new(asked, passing, failing, overdue)), confirm));
 
     [Fact]
     public void One_of_three_may_go_and_two_at_once_are_questioned()
@@ -130,27 +130,27 @@ public sealed class HealthRuleTests
     public void Who_comes_back_begins_at_a_quarter_and_reaches_all_of_it_when_the_window_is_over()
     {
         var times = new HealthTimes(10_000, 30_000);
-        var status = HealthMachine.Next(new HealthStatus(HealthPhase.Unhealthy, 0, 0), Ruling.Keep, true, false, false, times, 20_000);
+        var status = HealthMachine.Next(new(HealthPhase.Unhealthy, 0, 0), HealthDecision.Keep, true, false, false, times, 20_000);
         Assert.Equal(new HealthStatus(HealthPhase.Recovering, 20_000, 2), status);
-        Assert.Equal(2, HealthMachine.Next(status, Ruling.Keep, true, false, false, times, 24_999).Eighths);
-        Assert.Equal(5, HealthMachine.Next(status, Ruling.Keep, true, false, false, times, 35_000).Eighths);
+        Assert.Equal(2, HealthMachine.Next(status, HealthDecision.Keep, true, false, false, times, 24_999).Eighths);
+        Assert.Equal(5, HealthMachine.Next(status, HealthDecision.Keep, true, false, false, times, 35_000).Eighths);
         // Healthy since the ramp began: nobody begins another one.
         Assert.Equal(new HealthStatus(HealthPhase.Healthy, 20_000, 0),
-            HealthMachine.Next(status, Ruling.Keep, true, false, false, times, 50_000));
+            HealthMachine.Next(status, HealthDecision.Keep, true, false, false, times, 50_000));
     }
 
     [Fact]
     public void A_clock_that_steps_back_takes_no_weight_away()
     {
         var status = new HealthStatus(HealthPhase.Recovering, 20_000, 5);
-        Assert.Equal(status, HealthMachine.Next(status, Ruling.Keep, true, false, false, new HealthTimes(0, 30_000), 10_000));
+        Assert.Equal(status, HealthMachine.Next(status, HealthDecision.Keep, true, false, false, new HealthTimes(0, 30_000), 10_000));
     }
 
     [Fact]
     public void Nothing_becomes_healthy_without_passing()
     {
         foreach (var phase in Enum.GetValues<HealthPhase>().Where(p => p is not HealthPhase.Healthy and not HealthPhase.Recovering))
-            Assert.Equal(phase, HealthMachine.Next(new HealthStatus(phase, 0, 0), Ruling.Keep, false, false, false, new HealthTimes(0, 0),
+            Assert.Equal(phase, HealthMachine.Next(new(phase, 0, 0), HealthDecision.Keep, false, false, false, new HealthTimes(0, 0),
                 1_000_000).Phase);
     }
 

@@ -160,26 +160,27 @@ public sealed class HealthSimulationTests
         {
             var trusted = !ProberTrust.Distrusted(
                 Endpoints.Count(e => e.Status.Serves), Endpoints.Count(e => e.Status.Serves && e.Last == ProbeOutcome.NoAnswer));
-            var rulings = Endpoints.Select(e => (Endpoint: e, Ruling: Jury.Judge(BallotOf(e, trusted), confirm: false))).ToList();
+            var decisions = Endpoints
+                .Select(e => (Endpoint: e, Decision: QuorumPolicy.Decide(VotesOf(e, trusted), needsConfirmation: false))).ToList();
             var members = Endpoints.Select((e, i) => new GuardedMember($"{i}", e.Status.Serves, [])).ToList();
-            var leaving = Enumerable.Range(0, rulings.Count).Where(i => rulings[i].Ruling == Ruling.Withdraw).Select(i => $"{i}")
-                .ToHashSet();
+            var leaving = Enumerable.Range(0, decisions.Count).Where(i => decisions[i].Decision == HealthDecision.Withdraw)
+                .Select(i => $"{i}").ToHashSet();
             var questioned = ShrinkGuard.Questioned(members, leaving, 50);
-            for (var i = 0; i < rulings.Count; i++)
+            for (var i = 0; i < decisions.Count; i++)
             {
-                var (e, ruling) = rulings[i];
+                var (e, decision) = decisions[i];
                 if (questioned.ContainsKey($"{i}"))
-                    ruling = Jury.Judge(BallotOf(e, trusted), confirm: true);
-                e.Status = HealthMachine.Next(e.Status, ruling, e.Own.Verdict == Verdict.Passing, nodeSilent: false, certain: false, Times,
-                    Now);
+                    decision = QuorumPolicy.Decide(VotesOf(e, trusted), needsConfirmation: true);
+                e.Status = HealthMachine.Next(e.Status, decision, e.Own.Verdict == Verdict.Passing, nodeSilent: false, certain: false,
+                    Times, Now);
             }
         }
 
-        private Ballot BallotOf(Simulated e, bool trusted)
+        private Votes VotesOf(Simulated e, bool trusted)
         {
             var asked = RiseFall.IsSuccess(e.Last) ? 0 : 2;
             var seeing = asked == 0 ? 0 : _peersThatSee;
-            return new Ballot(e.Own.Verdict, e.Last, trusted, asked, e.Alive ? seeing : 0, asked - (e.Alive ? seeing : 0), false);
+            return new Votes(e.Own.Verdict, e.Last, trusted, new(asked, e.Alive ? seeing : 0, asked - (e.Alive ? seeing : 0), false));
         }
     }
 }

@@ -9,7 +9,7 @@ public sealed class OutlierTests
     [Fact]
     public void One_that_clients_fare_badly_with_while_others_are_fine_is_found()
     {
-        var found = Outliers.Find(3, [Sight("n1", "a", 20, 12), Sight("n1", "b", 20, 1), Sight("n1", "c", 20, 0)]);
+        var found = Outliers.Find(3, [Sample("n1", "a", 20, 12), Sample("n1", "b", 20, 1), Sample("n1", "c", 20, 0)]);
         Assert.Equal([new Outlier("a", 20, 12)], found);
     }
 
@@ -18,17 +18,17 @@ public sealed class OutlierTests
     [InlineData(4, 4)]
     [InlineData(40, 19)]
     public void Few_troubled_connections_say_nothing(int flows, int troubled) =>
-        Assert.Empty(Outliers.Find(3, [Sight("n1", "a", flows, troubled), Sight("n1", "b", 20, 0), Sight("n1", "c", 20, 0)]));
+        Assert.Empty(Outliers.Find(3, [Sample("n1", "a", flows, troubled), Sample("n1", "b", 20, 0), Sample("n1", "c", 20, 0)]));
 
     [Fact]
     public void A_node_that_fares_badly_with_most_is_set_aside()
     {
-        Assert.Empty(Outliers.Find(3, [Sight("n1", "a", 20, 20), Sight("n1", "b", 20, 20), Sight("n1", "c", 20, 0)]));
-        Assert.Empty(Outliers.Find(1, [Sight("n1", "a", 20, 20)]));
+        Assert.Empty(Outliers.Find(3, [Sample("n1", "a", 20, 20), Sample("n1", "b", 20, 20), Sample("n1", "c", 20, 0)]));
+        Assert.Empty(Outliers.Find(1, [Sample("n1", "a", 20, 20)]));
         // What it sees nothing of is over already, and so it is well.
-        Assert.Equal("a", Outliers.Find(3, [Sight("n1", "a", 20, 20)]).Single().Id);
-        Assert.Equal("a", Outliers.Find(3, [Sight("n1", "a", 9, 9), Sight("n1", "b", 9, 9), Sight("n2", "a", 9, 9), Sight("n2", "b", 9, 0)])
-            .Single().Id);
+        Assert.Equal("a", Outliers.Find(3, [Sample("n1", "a", 20, 20)]).Single().Id);
+        Assert.Equal("a", Outliers.Find(3,
+            [Sample("n1", "a", 9, 9), Sample("n1", "b", 9, 9), Sample("n2", "a", 9, 9), Sample("n2", "b", 9, 0)]).Single().Id);
     }
 
     [Fact]
@@ -37,7 +37,7 @@ public sealed class OutlierTests
         {
             var ((members, out_), percent) = drawn;
             var without = Math.Min(members, out_);
-            var room = Outliers.Room(members, without, percent);
+            var room = Outliers.MaxEjections(members, without, percent);
             return room >= 0 && (room == 0 || (without + room) * 100 <= members * Math.Min(percent, Outliers.MaxPercent));
         }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
@@ -52,11 +52,12 @@ public sealed class OutlierTests
             {
                 foreach (var id in members.Where(_ => random.Next(60) == 0))
                     _ = ill.Add(id) || ill.Remove(id);
-                var sights = from node in Enumerable.Range(0, 3)
+                var samples = from node in Enumerable.Range(0, 3)
                              from id in members.Where(id => !ejectedAt.ContainsKey(id))
                              let flows = random.Next(20)
-                             select Sight($"n{node}", id, flows, ill.Contains(id) ? flows : random.Next(10) == 0 ? 1 : 0);
-                foreach (var outlier in Outliers.Find(members.Count, sights).Take(Outliers.Room(members.Count, ejectedAt.Count, 10)))
+                             select Sample($"n{node}", id, flows, ill.Contains(id) ? flows : random.Next(10) == 0 ? 1 : 0);
+                var limit = Outliers.MaxEjections(members.Count, ejectedAt.Count, 10);
+                foreach (var outlier in Outliers.Find(members.Count, samples).Take(limit))
                 {
                     if (outlier.Troubled > outlier.Flows || outlier.Troubled < Outliers.MinTroubled)
                         return false;
@@ -71,5 +72,5 @@ public sealed class OutlierTests
             return true;
         }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
-    private static PassiveSight Sight(string node, string id, int flows, int troubled) => new(node, id, flows, troubled);
+    private static PassiveSample Sample(string node, string id, int flows, int troubled) => new(node, id, flows, troubled);
 }

@@ -37,9 +37,9 @@ public sealed class ProbingPeersTests
     }
 
     /// <summary>Two peers for each of 1,000 backends of the first node.</summary>
-    private static List<List<string>> Choose(RegistryFixture fixture, List<string> able)
+    private static List<List<string>> Choose(RegistryFixture fixture, List<string> candidates)
     {
-        var (peers, endpoint) = (new ProbingPeers(fixture.Registry.Current, able), fixture.Registry.Current.Endpoints["id-c1-net"]);
+        var (peers, endpoint) = (new ProbingPeers(fixture.Registry.Current, candidates), fixture.Registry.Current.Endpoints["id-c1-net"]);
         return [.. Enumerable.Range(0, 1000).Select(i => peers.For($"backend{i}", endpoint, long.MaxValue, 2))];
     }
 

@@ -11,12 +11,12 @@ namespace OverlayNet.UnitTests.Daemon.Health;
 
 /// <summary>What a manager makes of reports, on a registry whose clock the test moves. Each endpoint is on its own node unless
 /// said.</summary>
-public sealed class HealthDeskTests : IAsyncLifetime
+public sealed class HealthControllerTests : IAsyncLifetime
 {
     private readonly Dictionary<string, CheckStanding> _standings = [];
     private IReadOnlyList<PassiveSign> _signs = [];
     private RegistryFixture _fixture = null!;
-    private HealthDesk _desk = null!;
+    private HealthController _health = null!;
     private Service _service = null!;
 
     public async Task InitializeAsync()
@@ -25,7 +25,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
         _service = (await _fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["80"], Health = ["http:/"] })).Value;
-        _desk = new HealthDesk(_fixture.Registry, new HealthDeskOptions(), _fixture.Events, _fixture.Time, NullLogger<HealthDesk>.Instance);
+        _health = new HealthController(_fixture.Registry, _fixture.Events, _fixture.Time, NullLoggerFactory.Instance);
         for (var node = 1; node <= 3; node++)
             await AddAsync($"web{node}", node);
         await Round();
@@ -33,7 +33,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
 
     public async Task DisposeAsync()
     {
-        await _desk.DisposeAsync();
+        await _health.DisposeAsync();
         await _fixture.DisposeAsync();
     }
 
@@ -43,7 +43,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
         await AddAsync("late", 1, passing: null);
         await Round();
         Assert.Equal(EndpointState.Starting, State("late"));
-        Say("late", 1, true, CheckOutcome.Pass);
+        SetResult("late", 1, true, CheckOutcome.Pass);
         await Round();
         Assert.Equal(EndpointState.Healthy, State("late"));
     }
@@ -55,7 +55,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
         foreach (var (name, runtime) in new[] { ("late", RuntimeState.Starting), ("web1", RuntimeState.Unhealthy),
             ("web2", RuntimeState.Paused) })
             await _fixture.Registry.Endpoints.UpdateAsync(Of(name).Id, null, new() { Labels = RuntimeStates.With(null, runtime) });
-        Say("web2", 2, false, CheckOutcome.Refused);
+        SetResult("web2", 2, false, CheckOutcome.Refused);
         await Pass(TimeSpan.FromSeconds(20));
         Assert.All(["late", "web1", "web2"], name => Assert.Equal(EndpointState.Healthy, State(name)));
     }
@@ -76,7 +76,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
     public async Task A_refusal_takes_one_of_three_out_by_itself()
     {
         await Pass(TimeSpan.FromSeconds(20));
-        Say("web2", 2, false, CheckOutcome.Refused);
+        SetResult("web2", 2, false, CheckOutcome.Refused);
         await Round();
         Assert.Equal(EndpointState.Unhealthy, State("web2"));
     }
@@ -85,14 +85,14 @@ public sealed class HealthDeskTests : IAsyncLifetime
     public async Task Silence_is_believed_when_peers_hear_it_too()
     {
         await Pass(TimeSpan.FromSeconds(20));
-        Say("web2", 2, null, CheckOutcome.NoAnswer);
+        SetResult("web2", 2, null, CheckOutcome.NoAnswer);
         await Round();
         Assert.Contains("web2-net", Asked(1));
-        Say("web2", 2, false, CheckOutcome.NoAnswer);
+        SetResult("web2", 2, false, CheckOutcome.NoAnswer);
         await Round();
         Assert.Equal(EndpointState.Healthy, State("web2"));
-        Say("web2", 1, false, CheckOutcome.NoAnswer);
-        Say("web2", 3, false, CheckOutcome.NoAnswer);
+        SetResult("web2", 1, false, CheckOutcome.NoAnswer);
+        SetResult("web2", 3, false, CheckOutcome.NoAnswer);
         await Round();
         Assert.Equal(EndpointState.Unhealthy, State("web2"));
         Assert.DoesNotContain("web2-net", Asked(1));
@@ -104,18 +104,18 @@ public sealed class HealthDeskTests : IAsyncLifetime
         await Pass(TimeSpan.FromSeconds(20));
         foreach (var (name, node) in new[] { ("web1", 1), ("web2", 2) })
         {
-            Say(name, node, null, CheckOutcome.NoAnswer);
+            SetResult(name, node, null, CheckOutcome.NoAnswer);
             await Round();
             for (var peer = 1; peer <= 3; peer++)
             {
                 if (peer != node && Asked(peer).Contains($"{name}-net"))
-                    Say(name, peer, null, CheckOutcome.Pass);
+                    SetResult(name, peer, null, CheckOutcome.Pass);
             }
-            Say(name, node, false, CheckOutcome.NoAnswer);
+            SetResult(name, node, false, CheckOutcome.NoAnswer);
         }
         await Round();
         Assert.All(["web1", "web2", "web3"], name => Assert.Equal(EndpointState.Healthy, State(name)));
-        Assert.Contains("one-sided", _desk.Held("id-web1-net"), StringComparison.Ordinal);
+        Assert.Contains("one-sided", _health.Held("id-web1-net"), StringComparison.Ordinal);
         Assert.Equal(2, _fixture.Events.Since(0).Count(e => e is { Kind: "endpoint", Action: "held" }));
     }
 
@@ -126,7 +126,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
         for (var i = 0; i < 240; i++)
         {
             _fixture.Time.Advance(TimeSpan.FromSeconds(1));
-            await _desk.DecideOnceAsync();
+            await _health.UpdateAsync();
         }
         Assert.All(["web1", "web2", "web3"], name => Assert.Equal(EndpointState.Healthy, State(name)));
     }
@@ -139,11 +139,11 @@ public sealed class HealthDeskTests : IAsyncLifetime
         {
             await Pass(TimeSpan.FromMilliseconds(500), except: 2);
             foreach (var peer in new[] { 1, 3 }.Where(peer => Asked(peer).Contains("web2-net")))
-                Say("web2", peer, false, CheckOutcome.NoAnswer);
+                SetResult("web2", peer, false, CheckOutcome.NoAnswer);
         }
         Assert.Equal(EndpointState.Unreachable, State("web2"));
         Assert.InRange(_fixture.Time.GetUtcNow() - died, TimeSpan.FromSeconds(4), TimeSpan.FromSeconds(6));
-        await _desk.DecideOnceAsync();
+        await _health.UpdateAsync();
         Assert.Equal(NodeState.Down, _fixture.Registry.Current.Nodes[RegistryFixture.Node(2).Id].State);
 
         // It returns: by passing, and with a quarter of its weight.
@@ -208,7 +208,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
             await Eventually.True(() => _fixture.Registry.Current.Nodes[node.Id].Unadmitted);
         }
 
-        _fixture.Time.Advance(new HealthDeskOptions().SilentAfter);
+        _fixture.Time.Advance(HealthInput.ProbeAfter);
         await Round(except: 2);
 
         Assert.Contains(Asked(1), id => id.StartsWith("frozen", StringComparison.Ordinal));
@@ -249,10 +249,10 @@ public sealed class HealthDeskTests : IAsyncLifetime
         {
             await Pass(TimeSpan.FromMilliseconds(500), except: 2);
             foreach (var peer in new[] { 1, 3 }.Where(peer => Asked(peer).Contains("web2-net")))
-                Say("web2", peer, true, CheckOutcome.Pass);
+                SetResult("web2", peer, true, CheckOutcome.Pass);
         }
         Assert.Equal(EndpointState.Healthy, State("web2"));
-        Assert.Contains("the backend's node sends no heartbeat", _desk.Held("id-web2-net"), StringComparison.Ordinal);
+        Assert.Contains("the backend's node sends no heartbeat", _health.Held("id-web2-net"), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -262,27 +262,27 @@ public sealed class HealthDeskTests : IAsyncLifetime
         await AddAsync("web5", 1);
         await Pass(TimeSpan.FromSeconds(20));
         foreach (var name in new[] { "web1", "web4", "web5" })
-            Say(name, 1, false, CheckOutcome.NoAnswer);
+            SetResult(name, 1, false, CheckOutcome.NoAnswer);
         await Round(distrusted: 1);
         for (var i = 0; i < 10; i++)
             await Pass(TimeSpan.FromSeconds(1), distrusted: 1);
         Assert.All(["web1", "web4", "web5"], name => Assert.Equal(EndpointState.Healthy, State(name)));
-        Assert.Contains("is ignored", _desk.Held("id-web4-net"), StringComparison.Ordinal);
+        Assert.Contains("is ignored", _health.Held("id-web4-net"), StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Most_of_a_service_failing_at_once_is_confirmed_by_others_first()
     {
         await Pass(TimeSpan.FromSeconds(20));
-        Say("web1", 1, false, CheckOutcome.BadAnswer);
-        Say("web2", 2, false, CheckOutcome.BadAnswer);
+        SetResult("web1", 1, false, CheckOutcome.BadAnswer);
+        SetResult("web2", 2, false, CheckOutcome.BadAnswer);
         await Round();
         Assert.All(["web1", "web2"], name => Assert.Equal(EndpointState.Healthy, State(name)));
-        Assert.Contains("would be removed at once", _desk.Held("id-web1-net"), StringComparison.Ordinal);
-        Say("web1", 2, false, CheckOutcome.BadAnswer);
-        Say("web1", 3, false, CheckOutcome.BadAnswer);
-        Say("web2", 1, true, CheckOutcome.Pass);
-        Say("web2", 3, true, CheckOutcome.Pass);
+        Assert.Contains("would be removed at once", _health.Held("id-web1-net"), StringComparison.Ordinal);
+        SetResult("web1", 2, false, CheckOutcome.BadAnswer);
+        SetResult("web1", 3, false, CheckOutcome.BadAnswer);
+        SetResult("web2", 1, true, CheckOutcome.Pass);
+        SetResult("web2", 3, true, CheckOutcome.Pass);
         await Round();
         Assert.Equal((EndpointState.Unhealthy, EndpointState.Healthy), (State("web1"), State("web2")));
     }
@@ -292,12 +292,12 @@ public sealed class HealthDeskTests : IAsyncLifetime
     {
         await Pass(TimeSpan.FromSeconds(20));
         for (var node = 1; node <= 3; node++)
-            Say($"web{node}", node, false, CheckOutcome.BadAnswer);
+            SetResult($"web{node}", node, false, CheckOutcome.BadAnswer);
         await Round();
         for (var node = 1; node <= 3; node++)
         {
             foreach (var peer in Enumerable.Range(1, 3).Where(peer => peer != node))
-                Say($"web{node}", peer, false, CheckOutcome.BadAnswer);
+                SetResult($"web{node}", peer, false, CheckOutcome.BadAnswer);
         }
         await Round();
         Assert.All(["web1", "web2", "web3"], name => Assert.Equal(EndpointState.Unhealthy, State(name)));
@@ -318,22 +318,22 @@ public sealed class HealthDeskTests : IAsyncLifetime
             i => new PassiveSign { EndpointId = $"id-web{i}-net", Flows = 20, Troubled = i switch { 4 => 15, 5 => 12, _ => 0 } })];
         await Round();
         Assert.Equal(EndpointState.Healthy, State("web4"));
-        Assert.Contains("15 of 20 client connections", _desk.Held("id-web4-net"), StringComparison.Ordinal);
+        Assert.Contains("15 of 20 client connections", _health.Held("id-web4-net"), StringComparison.Ordinal);
         Assert.Contains("web4-net", Asked(2));
 
         // One failure each, which alone would be the first of three.
-        Say("web4", 1, null, CheckOutcome.NoAnswer);
-        Say("web5", 1, null, CheckOutcome.NoAnswer);
+        SetResult("web4", 1, null, CheckOutcome.NoAnswer);
+        SetResult("web5", 1, null, CheckOutcome.NoAnswer);
         await Round();
         Assert.Equal((EndpointState.Unhealthy, EndpointState.Healthy), (State("web4"), State("web5")));
-        Assert.Contains("eject limit is reached", _desk.Held("id-web5-net"), StringComparison.Ordinal);
+        Assert.Contains("eject limit is reached", _health.Held("id-web5-net"), StringComparison.Ordinal);
         Assert.Contains(_fixture.Events.Since(0), e => e is { Action: "health", Message: { } message } && message.Contains("ejected: " +
             "15 of 20 client connections", StringComparison.Ordinal));
 
         // It is over after the hold time, by passing.
         _signs = [];
-        Say("web4", 1, true, CheckOutcome.Pass);
-        Say("web5", 1, true, CheckOutcome.Pass);
+        SetResult("web4", 1, true, CheckOutcome.Pass);
+        SetResult("web5", 1, true, CheckOutcome.Pass);
         await Pass(TimeSpan.FromSeconds(9));
         Assert.Equal(EndpointState.Unhealthy, State("web4"));
         await Pass(TimeSpan.FromSeconds(2));
@@ -345,7 +345,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
     {
         await Pass(TimeSpan.FromSeconds(20));
         await _fixture.Registry.Endpoints.UpdateAsync("web1", null, new EndpointUpdateRequest { State = EndpointState.Draining });
-        Say("web1", 1, false, CheckOutcome.Refused);
+        SetResult("web1", 1, false, CheckOutcome.Refused);
         await Round();
         Assert.Equal(EndpointState.Draining, State("web1"));
         await _fixture.Registry.Endpoints.RemoveAsync("web1", null);
@@ -357,16 +357,16 @@ public sealed class HealthDeskTests : IAsyncLifetime
     public async Task A_drain_is_done_when_every_node_has_it_and_no_flow_is_left()
     {
         await _fixture.Registry.Endpoints.UpdateAsync("web1", null, new EndpointUpdateRequest { State = EndpointState.Draining });
-        Assert.Equal(["n1", "n2", "n3"], _desk.Drain(Of("web1")).Waiting);
+        Assert.Equal(["n1", "n2", "n3"], _health.Drain(Of("web1")).Waiting);
         await Round(flows: 2);
-        var report = _desk.Drain(Of("web1"));
+        var report = _health.Drain(Of("web1"));
         Assert.Equal((false, 0, 2L), (report.Done, report.Waiting.Count, report.Flows["n2"]));
         await Round();
-        Assert.True(_desk.Drain(Of("web1")).Done);
+        Assert.True(_health.Drain(Of("web1")).Done);
 
         await Round(flows: 2);
         await Pass(TimeSpan.FromSeconds(31), flows: 2);
-        report = _desk.Drain(Of("web1"));
+        report = _health.Drain(Of("web1"));
         Assert.Equal((true, true), (report.Done, report.DeadlinePassed));
     }
 
@@ -377,7 +377,8 @@ public sealed class HealthDeskTests : IAsyncLifetime
         await Round(except: 2);
         await _fixture.Registry.Heartbeats.ReceiveAsync(
             new HeartbeatRequest { NodeId = RegistryFixture.Node(2).Id, AppliedRevision = _fixture.Registry.Current.Revision });
-        DrainReport After(int seconds) => _desk.Drain(Of("web1") with { StateSinceUnixMs = Of("web1").StateSinceUnixMs - seconds * 1000 });
+        DrainReport After(int seconds) =>
+            _health.Drain(Of("web1") with { StateSinceUnixMs = Of("web1").StateSinceUnixMs - seconds * 1000 });
 
         Assert.Equal((false, true), (After(31).Done, After(31).DeadlinePassed));
         Assert.Equal((true, "n2"), (After(36).Done, Assert.Single(After(36).Waiting)));
@@ -391,7 +392,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
         for (var i = 0; i < 600; i++)
             await AddAsync($"many{i}", 1 + i % 3, passing: null);
         for (var i = 0; i < 600; i++)
-            Say($"many{i}", 1 + i % 3, true, CheckOutcome.Pass);
+            SetResult($"many{i}", 1 + i % 3, true, CheckOutcome.Pass);
         var before = _fixture.Registry.Current.Revision;
         await Round();
         Assert.All(Enumerable.Range(0, 600), i => Assert.Equal(EndpointState.Healthy, State($"many{i}")));
@@ -406,11 +407,11 @@ public sealed class HealthDeskTests : IAsyncLifetime
         await _fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "beat", Network = "net", Ports = ["80"], Health = [check] });
         await _fixture.EndpointAsync("beat1", node: 1, service: "beat");
-        Say("beat1", 1, true, CheckOutcome.Pass);
+        SetResult("beat1", 1, true, CheckOutcome.Pass);
         await Pass(TimeSpan.FromSeconds(20));
         Assert.Equal(EndpointState.Healthy, State("beat1"));
 
-        Say("beat1", 1, false, CheckOutcome.BadAnswer);
+        SetResult("beat1", 1, false, CheckOutcome.BadAnswer);
         _standings["1/beat1"] = _standings["1/beat1"] with { InARow = inARow };
         await Round();
 
@@ -422,10 +423,10 @@ public sealed class HealthDeskTests : IAsyncLifetime
     {
         await _fixture.EndpointAsync(name, node: node, service: "web");
         if (passing is { } verdict)
-            Say(name, node, verdict, CheckOutcome.Pass);
+            SetResult(name, node, verdict, CheckOutcome.Pass);
     }
 
-    private void Say(string name, int node, bool? passing, CheckOutcome outcome) => _standings[$"{node}/{name}"] = new CheckStanding
+    private void SetResult(string name, int node, bool? passing, CheckOutcome outcome) => _standings[$"{node}/{name}"] = new CheckStanding
     {
         EndpointId = $"id-{name}-net",
         Passing = passing,
@@ -455,7 +456,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
             var id = RegistryFixture.Node(node).Id;
             await _fixture.Registry.Heartbeats.ReceiveAsync(
                 new HeartbeatRequest { NodeId = id, AppliedRevision = _fixture.Registry.Current.Revision });
-            _desk.Report(new HealthReport
+            _health.Report(new HealthReport
             {
                 NodeId = id,
                 Full = true,
@@ -467,13 +468,13 @@ public sealed class HealthDeskTests : IAsyncLifetime
                 FlowsRevision = _fixture.Registry.Current.Revision,
             });
         }
-        // A second look: what the first one asked of peers may be answered already.
-        await _desk.DecideOnceAsync();
-        await _desk.DecideOnceAsync();
+        // A second round: what the first one asked of peers may be answered already.
+        await _health.UpdateAsync();
+        await _health.UpdateAsync();
     }
 
     private IReadOnlyList<string> Asked(int node) =>
-        [.. _desk.TasksAsync(RegistryFixture.Node(node).Id, -1, TimeSpan.Zero, CancellationToken.None).Result.Tasks.Select(
+        [.. _health.TasksAsync(RegistryFixture.Node(node).Id, -1, TimeSpan.Zero, CancellationToken.None).Result.Tasks.Select(
             task => task.EndpointId["id-".Length..])];
 
     private Endpoint Of(string name) => _fixture.Registry.Current.Endpoints[$"id-{name}-net"];

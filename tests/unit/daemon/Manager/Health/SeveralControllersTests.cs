@@ -7,13 +7,13 @@ using OverlayNet.UnitTests.Daemon.Registry;
 namespace OverlayNet.UnitTests.Daemon.Health;
 
 /// <summary>Two managers on one store: each node reports to one of them, which passes it on, and both decide.</summary>
-public sealed class SeveralDesksTests : IAsyncLifetime
+public sealed class SeveralControllersTests : IAsyncLifetime
 {
     private static readonly string[] Names = ["web1", "web2", "web3"];
     private readonly Dictionary<(int Node, string Name), CheckOutcome> _found = [];
     private RegistryFixture _fixture = null!;
     private ClusterRegistry _other = null!;
-    private HealthDesk _first = null!, _second = null!;
+    private HealthController _first = null!, _second = null!;
 
     public async Task InitializeAsync()
     {
@@ -23,9 +23,9 @@ public sealed class SeveralDesksTests : IAsyncLifetime
             new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["80"], Health = ["http:/"] });
         _other = await ClusterRegistry.StartAsync(
             _fixture.Store, new ClusterRegistryOptions { Time = _fixture.Time, Events = _fixture.Events });
-        _first = new HealthDesk(_fixture.Registry, new HealthDeskOptions(), _fixture.Events, _fixture.Time,
-            NullLogger<HealthDesk>.Instance);
-        _second = new HealthDesk(_other, new HealthDeskOptions(), _fixture.Events, _fixture.Time, NullLogger<HealthDesk>.Instance);
+        _first = new HealthController(_fixture.Registry, _fixture.Events, _fixture.Time,
+            NullLoggerFactory.Instance);
+        _second = new HealthController(_other, _fixture.Events, _fixture.Time, NullLoggerFactory.Instance);
         for (var node = 1; node <= 3; node++)
         {
             await _fixture.EndpointAsync(Names[node - 1], node: node, service: "web");
@@ -48,7 +48,7 @@ public sealed class SeveralDesksTests : IAsyncLifetime
     {
         _found[(2, "web2")] = CheckOutcome.NoAnswer;
         await Pass(1, _first, _second);
-        // Nodes 1 and 3 are at home with different managers, and both are asked.
+        // Nodes 1 and 3 report to different managers, and both are asked.
         Assert.Contains("id-web2-net", await Asked(_first, 1));
         Assert.Contains("id-web2-net", await Asked(_second, 3));
         (_found[(1, "web2")], _found[(3, "web2")]) = (CheckOutcome.NoAnswer, CheckOutcome.NoAnswer);
@@ -70,7 +70,7 @@ public sealed class SeveralDesksTests : IAsyncLifetime
         (_found[(1, "web1")], _found[(2, "web2")]) = (CheckOutcome.BadAnswer, CheckOutcome.BadAnswer);
         await Pass(1, _first, _second);
         Assert.All([_first, _second],
-            desk => Assert.Contains("would be removed at once", desk.Held("id-web1-net"), StringComparison.Ordinal));
+            manager => Assert.Contains("would be removed at once", manager.Held("id-web1-net"), StringComparison.Ordinal));
         Assert.Single(_fixture.Events.Since(0), e => e is { Action: "held", Object: "web1" });
 
         // The manager that heard both is gone; what it knew, and the answers that come now, are with the other.
@@ -81,8 +81,8 @@ public sealed class SeveralDesksTests : IAsyncLifetime
         Assert.Contains("one-sided", _second.Held("id-web2-net"), StringComparison.Ordinal);
     }
 
-    /// <summary>Seconds with reports; nodes 1 and 2 are at home with the first manager that lives, node 3 with the last.</summary>
-    private async Task Pass(int seconds, params HealthDesk[] alive)
+    /// <summary>Seconds with reports; nodes 1 and 2 report to the first manager that lives, node 3 with the last.</summary>
+    private async Task Pass(int seconds, params HealthController[] alive)
     {
         for (var second = 0; second < seconds; second++)
         {
@@ -93,13 +93,13 @@ public sealed class SeveralDesksTests : IAsyncLifetime
                 var beat = new HeartbeatRequest { NodeId = id, AppliedRevision = _fixture.Registry.Current.Revision };
                 await _fixture.Registry.Heartbeats.ReceiveAsync(beat);
                 await _other.Heartbeats.ReceiveAsync(beat);
-                var home = node < 3 ? alive[0] : alive[^1];
-                foreach (var desk in alive)
-                    desk.Report(Report(node, id), direct: desk == home);
+                var receiver = node < 3 ? alive[0] : alive[^1];
+                foreach (var manager in alive)
+                    manager.Report(Report(node, id), isDirect: manager == receiver);
             }
-            foreach (var desk in alive.Concat(alive))
+            foreach (var manager in alive.Concat(alive))
             {
-                await desk.DecideOnceAsync();
+                await manager.UpdateAsync();
                 // What one has written reaches the other by the store's watch.
                 for (var waited = 0; _other.Current.Revision != _fixture.Registry.Current.Revision; waited++)
                 {
@@ -126,8 +126,8 @@ public sealed class SeveralDesksTests : IAsyncLifetime
         FlowsRevision = _fixture.Registry.Current.Revision,
     };
 
-    private static async Task<IReadOnlyList<string>> Asked(HealthDesk desk, int node) =>
-        [.. (await desk.TasksAsync(RegistryFixture.Node(node).Id, -1, TimeSpan.Zero, CancellationToken.None)).Tasks.Select(
+    private static async Task<IReadOnlyList<string>> Asked(HealthController manager, int node) =>
+        [.. (await manager.TasksAsync(RegistryFixture.Node(node).Id, -1, TimeSpan.Zero, CancellationToken.None)).Tasks.Select(
             task => task.EndpointId)];
 
     private EndpointState State(string name) => _fixture.Registry.Current.Endpoints[$"id-{name}-net"].State;

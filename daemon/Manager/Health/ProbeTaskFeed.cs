@@ -3,12 +3,12 @@ using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Health;
 
-/// <summary>What is asked of one node at present, for whoever waits for a change of it.</summary>
-internal sealed class TaskBoard
+/// <summary>The probes that one node is asked to run, for its long poll.</summary>
+internal sealed class ProbeTaskFeed
 {
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
 
-    // Begins where no version that an agent may have from a manager before this one can be.
+    // The first version must differ from any that the node has from another manager.
     private ProbeTasks _current = new() { Version = DateTime.UtcNow.Ticks };
     private readonly ChangeSignal _changed = new();
 
@@ -16,14 +16,14 @@ internal sealed class TaskBoard
     {
         get
         {
-            lock (_gate)
+            lock (_lock)
                 return _current;
         }
     }
 
-    public void Ask(IReadOnlyList<ProbeTask> tasks)
+    public void Publish(IReadOnlyList<ProbeTask> tasks)
     {
-        lock (_gate)
+        lock (_lock)
         {
             if (tasks.SequenceEqual(_current.Tasks))
                 return;
