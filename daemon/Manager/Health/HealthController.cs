@@ -12,8 +12,8 @@ namespace OverlayNet.Daemon.Health;
 /// Takes the nodes' health reports, runs the policies on them, and writes the result to the registry. The policies read state, not
 /// events, so a manager that starts late reaches the same result as soon as the nodes have reported.
 /// </summary>
-internal sealed class HealthController(ClusterRegistry registry, EventLog? events, TimeProvider time, ILoggerFactory loggers)
-    : IHealthViews, IAsyncDisposable
+internal sealed class HealthController(ClusterRegistry registry, HostProber hosts, EventLog? events, TimeProvider time,
+    ILoggerFactory loggers) : IHealthViews, IAsyncDisposable
 {
     private const string LoopName = "health decisions";
     private const int LargeCluster = 500, PausePerWork = 20;
@@ -78,11 +78,15 @@ internal sealed class HealthController(ClusterRegistry registry, EventLog? event
     /// <summary>One round of the loop.</summary>
     internal async Task UpdateAsync()
     {
-        foreach (var change in await registry.Health.ApplyAsync(Decide(), _loops.Stopping))
+        var (suspects, changes) = Decide();
+        foreach (var change in await registry.Health.ApplyAsync(changes, _loops.Stopping))
             _events.Changed(registry.Current, change);
         _events.UpdatePanics(registry.Current);
         await registry.Endpoints.RemoveLostAsync(_loops.Stopping);
-        foreach (var (node, reason) in NodeDownPolicy.Find(ReadInput(registry.Current)))
+        var input = ReadInput(registry.Current);
+        // Without a quorum, the heartbeats that go to other managers are missing here.
+        var unreachable = hosts.Update(registry.IsStale ? [] : NodeDownPolicy.HostsToProbe(input), _loops.Stopping);
+        foreach (var (node, reason) in NodeDownPolicy.Find(input, suspects, unreachable))
             await registry.Heartbeats.MarkDownAsync(node.Id, HealthInput.WithdrawAfter, reason, _loops.Stopping);
     }
 
@@ -104,7 +108,7 @@ internal sealed class HealthController(ClusterRegistry registry, EventLog? event
         }
     }
 
-    private List<HealthChange> Decide()
+    private (List<Suspect>, List<HealthChange>) Decide()
     {
         lock (_lock)
         {
@@ -120,7 +124,7 @@ internal sealed class HealthController(ClusterRegistry registry, EventLog? event
             var held = HealthReasons.OfHeld(decisions);
             _events.UpdateHeld(input, _held, held);
             _held = held;
-            return [.. decisions.Where(decision => decision.Next != decision.Suspect.Status).Select(ToChange)];
+            return (suspects, [.. decisions.Where(decision => decision.Next != decision.Suspect.Status).Select(ToChange)]);
         }
     }
 

@@ -259,7 +259,10 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         if (IsWorking)
             await TryAsync(async () => _trust = await secrets.TrustAsync(_loops.Stopping));
         var logger = _loggers.CreateLogger<ManagerApiServices>();
-        var health = new HealthController(Registry, _events, _time, _loggers);
+        // A node behind NAT may not reach its own address.
+        var hosts = new HostProber(
+            async (node, stop) => node.Id == NodeId || await HostProber.AnswersAsync(node.Address, node.ApiPort, stop), _time);
+        var health = new HealthController(Registry, hosts, _events, _time, _loggers);
         health.Start();
         var hold = new OfferHold(Registry, () => Registry.IsRolledBack, _time);
         var federation = new PeerFollower(Registry, secrets, hold, NodeId, _time);

@@ -1,9 +1,10 @@
 using OverlayNet.TestHarness;
+using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Consul;
 
 /// <summary>Services that run on a node itself, and register through its Consul API.</summary>
-public sealed class HostServiceTests
+public sealed class HostServiceTests(ITestOutputHelper output)
 {
     private const string Server = """
         import http.server
@@ -144,6 +145,26 @@ public sealed class HostServiceTests
         second.Cli("leave");
         manager.Until("api", "");
         Assert.False(Directory.Exists($"{second.State}/consul"));
+    }
+
+    [Fact]
+    public void A_dead_host_fails_serfHealth_and_a_stopped_daemon_does_not()
+    {
+        using var cluster = Cluster.Start(4, 4, ConsulClient.Settings);
+        var (manager, stopped, dead) = (new ConsulClient(cluster.Nodes[0].Netns), cluster.Nodes[1], cluster.Nodes[2]);
+        foreach (var node in new[] { stopped, dead })
+            new ConsulClient(node.Netns).Register($"{{'Name':'api','ID':'{node.Name}','Port':80}}");
+        manager.Until("api?passing", "node2:80 node3:80");
+        string SerfHealth(ClusterNode node) =>
+            $"{manager.Get($"health/node/{node.Name}").AsArray().Single(check => $"{check!["CheckID"]}" == "serfHealth")!["Status"]}";
+
+        // It stops first, so it would be the first to fail.
+        stopped.Kill();
+        Commands.In(dead.Netns, "ip", "link", "set", "eth0", "down").Succeeded();
+
+        var took = Wait.Until("the dead host has left the name", () => manager.Dig("api.service.consul") == stopped.Address);
+        Latency.Report(output, "a dead host without containers left its .consul names", took, 10);
+        Assert.Equal(("passing", "critical"), (SerfHealth(stopped), SerfHealth(dead)));
     }
 
     [Fact]

@@ -35,6 +35,8 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
         node.Cli("init", "--address", node.Address, "--name", "node1");
         node.Cli("network", "create", "--subnet", "10.128.0.0/15", "app");
         var token = node.Cli("token", "show", "--quiet", "worker").Text;
+        // The simulated nodes' hosts are alive: the kernel refuses the manager's probes of them.
+        Commands.In(node.Netns, "ip", "route", "add", "local", "10.77.0.0/16", "dev", "lo").Succeeded();
         using var api = new NodeApi(node);
         using var ns = NetworkNamespace.Open($"/run/netns/{node.Netns}");
         var watch = Stopwatch.StartNew();

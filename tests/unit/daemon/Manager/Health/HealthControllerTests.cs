@@ -15,6 +15,7 @@ public sealed class HealthControllerTests : IAsyncLifetime
 {
     private readonly Dictionary<string, CheckStanding> _standings = [];
     private IReadOnlyList<PassiveSign> _signs = [];
+    private Func<Node, bool> _hostAnswers = _ => true;
     private RegistryFixture _fixture = null!;
     private HealthController _health = null!;
     private Service _service = null!;
@@ -25,7 +26,8 @@ public sealed class HealthControllerTests : IAsyncLifetime
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
         _service = (await _fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["80"], Health = ["http:/"] })).Value;
-        _health = new HealthController(_fixture.Registry, _fixture.Events, _fixture.Time, NullLoggerFactory.Instance);
+        var hosts = new HostProber((node, _) => Task.FromResult(_hostAnswers(node)), _fixture.Time);
+        _health = new HealthController(_fixture.Registry, hosts, _fixture.Events, _fixture.Time, NullLoggerFactory.Instance);
         for (var node = 1; node <= 3; node++)
             await AddAsync($"web{node}", node);
         await Round();
@@ -123,6 +125,7 @@ public sealed class HealthControllerTests : IAsyncLifetime
     public async Task A_registry_that_hears_nothing_for_four_minutes_removes_nobody()
     {
         // No heartbeat, no report: all this manager knows is that it knows nothing.
+        _hostAnswers = _ => false;
         for (var i = 0; i < 240; i++)
         {
             _fixture.Time.Advance(TimeSpan.FromSeconds(1));
@@ -149,6 +152,50 @@ public sealed class HealthControllerTests : IAsyncLifetime
         // It returns: by passing, and with a quarter of its weight.
         await Pass(TimeSpan.FromSeconds(12));
         Assert.Equal((EndpointState.Recovering, 2), (State("web2"), Of("web2").RampEighths));
+    }
+
+    [Fact]
+    public async Task A_host_without_containers_is_down_within_ten_seconds_of_its_death_but_not_while_its_kernel_answers()
+    {
+        await _fixture.Registry.Endpoints.RemoveAsync("web2", null);
+        await Pass(TimeSpan.FromSeconds(20), except: 2);
+        Assert.Equal(NodeState.Ready, NodeStateOf(2));
+
+        await Round();
+        _hostAnswers = _ => false;
+        for (var i = 0; i < 16; i++)
+            await Pass(TimeSpan.FromMilliseconds(500), except: 2);
+        Assert.Equal(NodeState.Down, NodeStateOf(2));
+        Assert.Contains("its host does not answer on TCP port 7373",
+            Assert.Single(_fixture.Events.Since(0), e => e.Action == "down").Message, StringComparison.Ordinal);
+
+        await Round();
+        Assert.Equal(NodeState.Ready, NodeStateOf(2));
+    }
+
+    [Fact]
+    public async Task A_dead_host_whose_containers_no_node_can_probe_is_down_and_out_within_ten_seconds()
+    {
+        _hostAnswers = _ => false;
+        await _fixture.Registry.Endpoints.RemoveAsync("web2", null);
+        await _fixture.NetworkAsync("alone", "10.2.0.0/16");
+        await _fixture.EndpointAsync("lonely", "alone", node: 2);
+        await _fixture.Registry.Endpoints.UpdateAsync("lonely", null, new EndpointUpdateRequest { State = EndpointState.Healthy });
+
+        await Pass(TimeSpan.FromSeconds(9), except: 2);
+
+        Assert.Equal((NodeState.Down, EndpointState.Unreachable),
+            (NodeStateOf(2), _fixture.Registry.Current.Endpoints["id-lonely-alone"].State));
+    }
+
+    [Fact]
+    public async Task A_node_that_only_the_manager_cannot_reach_is_not_down()
+    {
+        _hostAnswers = _ => false;
+        SetResult("web2", 3, true, CheckOutcome.Pass);
+        await Pass(TimeSpan.FromSeconds(20), except: 2);
+
+        Assert.Equal((NodeState.Ready, EndpointState.Healthy), (NodeStateOf(2), State("web2")));
     }
 
     [Theory]
@@ -476,6 +523,8 @@ public sealed class HealthControllerTests : IAsyncLifetime
     private IReadOnlyList<string> Asked(int node) =>
         [.. _health.TasksAsync(RegistryFixture.Node(node).Id, -1, TimeSpan.Zero, CancellationToken.None).Result.Tasks.Select(
             task => task.EndpointId["id-".Length..])];
+
+    private NodeState NodeStateOf(int node) => _fixture.Registry.Current.Nodes[RegistryFixture.Node(node).Id].State;
 
     private Endpoint Of(string name) => _fixture.Registry.Current.Endpoints[$"id-{name}-net"];
 

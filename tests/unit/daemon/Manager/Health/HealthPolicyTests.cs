@@ -136,6 +136,38 @@ public sealed class HealthPolicyTests
         Assert.Equal(isDone, DrainProgress.Of(input, endpoint, 7, new() { ["a"] = 7, ["b"] = applied }).Done);
     }
 
+    [Theory]
+    // Beside the live node a, each letter is a silent node: ready, down or unadmitted.
+    [InlineData("r", 1)]
+    [InlineData("rr", 0)]
+    [InlineData("rdd", 1)]
+    [InlineData("d", 0)]
+    [InlineData("u", 0)]
+    public void Silent_hosts_are_probed_unless_most_nodes_are_silent(string silent, int probed)
+    {
+        var others = silent.Select((letter, i) => Node($"n{i}", $"n{i}", $"192.0.2.{10 + i}") with
+        {
+            State = letter == 'd' ? NodeState.Down : NodeState.Ready,
+            Unadmitted = letter == 'u',
+        });
+        var snapshot = Snapshot.From(With([]).ToContract() with { Nodes = [Node(NodeA, "a", "192.0.2.1"), .. others] });
+
+        Assert.Empty(NodeDownPolicy.HostsToProbe(Input(snapshot, silence: 2)));
+        Assert.Equal(probed, NodeDownPolicy.HostsToProbe(Input(snapshot, silence: 3)).Count);
+    }
+
+    [Fact]
+    public void The_number_of_probed_hosts_does_not_grow_with_the_cluster()
+    {
+        var nodes = Enumerable.Range(0, 1000).Select(i => Node($"{i}", $"n{i}", $"10.77.{i / 250}.{1 + (i % 250)}")).ToList();
+        var seconds = nodes.Index().ToDictionary(one => one.Item.Id, one => TimeSpan.FromSeconds(Math.Max(0, one.Index - 600)));
+        var input = Input(Snapshot.From(With([]).ToContract() with { Nodes = nodes }));
+
+        var probed = NodeDownPolicy.HostsToProbe(input with { SinceHeartbeat = id => seconds[id], Silence = id => seconds[id] });
+
+        Assert.Equal(nodes[603..731], probed);
+    }
+
     private static Snapshot Cluster(int backends, EndpointState state = EndpointState.Healthy) => With(
         [Own(NodeA, 2), Own(NodeB, 3), .. Enumerable.Range(0, backends).Select(i => Endpoint($"b{i}", NodeB, 20 + i, state))],
         services: [Service() with { Health = Tcp }]);

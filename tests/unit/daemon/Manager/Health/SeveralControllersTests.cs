@@ -23,9 +23,7 @@ public sealed class SeveralControllersTests : IAsyncLifetime
             new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["80"], Health = ["http:/"] });
         _other = await ClusterRegistry.StartAsync(
             _fixture.Store, new ClusterRegistryOptions { Time = _fixture.Time, Events = _fixture.Events });
-        _first = new HealthController(_fixture.Registry, _fixture.Events, _fixture.Time,
-            NullLoggerFactory.Instance);
-        _second = new HealthController(_other, _fixture.Events, _fixture.Time, NullLoggerFactory.Instance);
+        (_first, _second) = (Controller(_fixture.Registry), Controller(_other));
         for (var node = 1; node <= 3; node++)
         {
             await _fixture.EndpointAsync(Names[node - 1], node: node, service: "web");
@@ -109,6 +107,9 @@ public sealed class SeveralControllersTests : IAsyncLifetime
             }
         }
     }
+
+    private HealthController Controller(ClusterRegistry registry) =>
+        new(registry, new((_, _) => Task.FromResult(true), _fixture.Time), _fixture.Events, _fixture.Time, NullLoggerFactory.Instance);
 
     private HealthReport Report(int node, string id) => new()
     {
