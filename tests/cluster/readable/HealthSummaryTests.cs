@@ -128,6 +128,9 @@ public sealed class HealthSummaryTests
 
         var since = nodes.UntilHealth("service web", "down", "lost its last backend");
         Assert.Matches("service +app/web +down .* it lost its last backend", worker.Cli("status").Output);
+        foreach (var events in new[] { manager.Cli("events"), worker.Cli("events", "--cluster") })
+            Assert.Contains(" service health web: ok to down: it lost its last backend",
+                Assert.Single(events.Lines, line => line.Contains(" service health ", StringComparison.Ordinal)), StringComparison.Ordinal);
         Assert.Contains("error: service.down web", worker.TryCli("doctor").Output, StringComparison.Ordinal);
         Assert.Contains("""service_health{network="app",service="web",state="down"} 1""", Get("metrics"), StringComparison.Ordinal);
         Wait.Until("the worker passes its checks", () => Checks() == "0 200 200", seen: () => worker.Cli("status").Output);

@@ -6,6 +6,7 @@ namespace OverlayNet.Daemon.Registry;
 public sealed class HealthRegistry(RegistryCore core)
 {
     private const int MaxHealthChunk = 100;
+    private readonly SummaryEvents _summaryEvents = new();
 
     /// <summary>The revision at which an endpoint last changed, or an external one's service; 0: there is none.</summary>
     public long RevisionOfEndpoint(string endpointId) =>
@@ -83,12 +84,27 @@ public sealed class HealthRegistry(RegistryCore core)
             return changed.Count;
         }, cancel);
 
-    /// <summary>Stores changes of the health summary. A record that was changed meanwhile stays as it is.</summary>
+    /// <summary>Stores changes of the health summary, and records their events. A record changed meanwhile stays as it is.</summary>
     internal async Task StoreSummaryAsync(IEnumerable<SummaryChange> changes, CancellationToken cancel)
     {
         foreach (var chunk in changes.Chunk(MaxHealthChunk))
-            await core.WriteAsync(draft => chunk.Count(change => TryPlan(draft, change)), cancel);
+        {
+            var written = await core.WriteAsync(draft => chunk.Where(change => TryPlan(draft, change)).ToList(), cancel);
+            foreach (var change in written.Value)
+            {
+                if (_summaryEvents.MessageOf(change) is { } message && change.Id.Split('/') is [var kind, var id])
+                    core.Record(kind, "health", NameOf(core.Current, kind, id) ?? id, "health summary", written.Revision, message);
+            }
+        }
     }
+
+    private static string? NameOf(Snapshot snapshot, string kind, string id) => kind switch
+    {
+        HealthEntry.Service => snapshot.Services.GetValueOrDefault(id)?.Name,
+        HealthEntry.Vip => snapshot.Vips.GetValueOrDefault(id)?.Name,
+        HealthEntry.Peer => snapshot.Peers.GetValueOrDefault(id)?.Name,
+        _ => snapshot.Nodes.GetValueOrDefault(id)?.Name,
+    };
 
     private static bool TryPlan(Draft draft, SummaryChange change)
     {

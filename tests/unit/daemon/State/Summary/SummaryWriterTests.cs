@@ -101,6 +101,52 @@ public sealed class SummaryWriterTests
         }
     }
 
+    [Theory]
+    [InlineData("sa +a +b -a db -b sc +c", "")]
+    [InlineData("+a -a sb +b", "ok to down: it lost its last backend|down to ok: its backends are in service")]
+    [InlineData("sa -a", "unknown to down: it lost its last backend")]
+    [InlineData("+a pa -a", "ok to down: its remaining backends are stopping or paused")]
+    public async Task Each_change_of_state_is_one_event_and_a_first_ok_is_none(string steps, string expected)
+    {
+        await using var fixture = await StartAsync();
+        var writer = Writer(fixture, fixture.Registry);
+        await writer.UpdateAsync(default);
+        foreach (var step in steps.Split(' '))
+        {
+            await RunAsync(fixture, step);
+            await writer.UpdateAsync(default);
+        }
+
+        Assert.Equal(expected.Split('|', StringSplitOptions.RemoveEmptyEntries).Select(text => $"service web {text}, by health summary"),
+            HealthEvents(fixture));
+    }
+
+    [Fact]
+    public async Task Events_name_the_object_and_a_write_that_comes_second_records_none()
+    {
+        await using var fixture = await StartAsync();
+        await Writer(fixture, fixture.Registry).UpdateAsync(default);
+        var changes = fixture.Registry.Current.Health.Values.OrderBy(record => record.Id, StringComparer.Ordinal)
+            .Select(record => new SummaryChange(record.Id, record, record with { State = HealthState.Degraded, Reason = "why" })).ToList();
+
+        await fixture.Registry.Health.StoreSummaryAsync(changes, default);
+        await fixture.Registry.Health.StoreSummaryAsync(changes, default);
+
+        string[] objects = ["manager n1", "node n1", "node n2", "service web"];
+        Assert.Equal(objects.Select(name => $"{name} ok to degraded: why, by health summary"), HealthEvents(fixture));
+    }
+
+    [Fact]
+    public void The_end_of_an_unknown_state_is_an_event_if_its_start_was()
+    {
+        var (events, record) = (new SummaryEvents(), (HealthRecord?)null);
+        Assessment[] found = [Assessment.Unknown("election"), Assessment.Ok("held"), Assessment.Unknown("silent"), Assessment.Ok("held")];
+
+        var messages = found.Select((one, now) => events.MessageOf(new("vip/v", record, record = one.ToRecord("vip/v", record, now))));
+
+        Assert.Equal([null, null, "ok to unknown: silent", "unknown to ok: held"], messages.ToList());
+    }
+
     [Fact]
     public async Task Another_manager_notices_when_the_one_on_duty_does_not_write()
     {
@@ -147,6 +193,9 @@ public sealed class SummaryWriterTests
             await writer.UpdateAsync(default);
         }
     }
+
+    private static IEnumerable<string> HealthEvents(RegistryFixture fixture) =>
+        fixture.Events.Since(0).Where(one => one.Action == "health").Select(one => $"{one.Kind} {one.Object} {one.Message}");
 
     private static SummaryWriter Writer(RegistryFixture fixture, ClusterRegistry registry) =>
         new(registry, RegistryFixture.Node(1).Id, TimeSpan.FromSeconds(1), fixture.Time);
