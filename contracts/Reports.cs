@@ -198,6 +198,9 @@ public sealed record BackendReport
     /// <summary>Why it stays in use although a check fails, or why all are used; null: nothing is held.</summary>
     public string? Held { get; init; }
 
+    /// <summary>By the reachability table of the node that answers; null: it has found no fault.</summary>
+    public PathState? Path { get; init; }
+
     /// <summary>4 or 6: it has an address of that IP version but does not listen there; null: it listens on all its addresses.</summary>
     public int? MissingIpVersion { get; init; }
 }

@@ -35,7 +35,7 @@ internal static class HealthRoutes
     {
         var (current, views) = (call.Current, call.Manager.HealthViews);
         var service = Resolve.Service(current, call.Route("ref"), call.Query("network"));
-        var backends = current.BackendsOf(service, call.Manager.PeerRoutes?.Invoke());
+        var backends = call.Manager.Observe(current.BackendsOf(service, call.Manager.PeerRoutes?.Invoke()));
         var now = call.Services.Time.GetUtcNow();
         var total = backends.All.Sum(backend => (long)backends.WeightOf(backend, now));
         var flows = call.Manager.Flows?.Invoke(service.Id).ToLookup(entry => entry.EndpointId);
@@ -58,6 +58,7 @@ internal static class HealthRoutes
             Held = backends.IsForced(backend)
                 ? "panic mode: too few backends pass their health checks, so all backends receive traffic"
                 : views?.Held(backend.Id),
+            Path = backend.Path == PathState.Up ? null : backend.Path,
             MissingIpVersion = backend.MissingIpVersion == 0 ? null : backend.MissingIpVersion,
         })];
     }

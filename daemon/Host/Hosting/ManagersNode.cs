@@ -19,6 +19,8 @@ internal sealed class ManagersNode(NodeAgent agent) : IManagersNode
 
     public IPeerRoutes PeerRoutes => agent.PeerProber.Routes;
 
+    public ServiceBackends Observe(ServiceBackends backends) => agent.Reachability.Table.Apply(agent.Follower.Current, backends);
+
     public IReadOnlyList<RealServerStatistics> ReadFlows(string serviceId) => agent.Plane.ReadFlows(serviceId);
 
     public Task<DnsExplanation> ResolveAsync(string name, string type) =>

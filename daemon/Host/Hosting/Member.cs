@@ -94,6 +94,7 @@ internal sealed partial class Member : IAsyncDisposable
             Flows = Agent.Plane.ReadFlows,
             HealthViews = Agent.Health,
             PeerRoutes = () => Agent.PeerProber.Routes,
+            Observe = new ManagersNode(Agent).Observe,
             Starting = () => _manager is not { } manager ? "this node is not a manager"
                 : manager.Store.Trouble is { Length: > 0 } trouble ? trouble
                 : "the manager is still opening the cluster database",

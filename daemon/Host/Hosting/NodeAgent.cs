@@ -126,6 +126,7 @@ internal sealed class NodeAgent : IAsyncDisposable
             options.WatchdogDevice)
         {
             IsNodeRemoved = () => Heartbeat.IsNodeRemoved ? true : Heartbeat is { Trouble: null, Acknowledged: not 0 } ? false : null,
+            Reachability = () => Reachability.Table,
         };
         Probes = new ReachabilityAgent(Reachability, follower, contact, Health, FloatingVips, nodeHttp, tell, time);
         Observations = new OwnObservations(Local, Reconciler, Plane, FloatingVips, Reachability, PeerProber);

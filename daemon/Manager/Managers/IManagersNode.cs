@@ -19,6 +19,9 @@ internal interface IManagersNode
     /// <summary>The node's current routes to peer clusters.</summary>
     IPeerRoutes PeerRoutes { get; }
 
+    /// <summary>A service's backends as this node finds them.</summary>
+    ServiceBackends Observe(ServiceBackends backends);
+
     /// <summary>Connections from this node to a service's backends.</summary>
     IReadOnlyList<RealServerStatistics> ReadFlows(string serviceId);
 

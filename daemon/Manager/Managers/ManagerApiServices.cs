@@ -29,6 +29,9 @@ public sealed record ManagerApiServices(ClusterRegistry? OwnRegistry, ClusterSec
     /// <summary>This node's current routes to peer clusters.</summary>
     public Func<IPeerRoutes>? PeerRoutes { get; init; }
 
+    /// <summary>Gives a service's backends as this node finds them.</summary>
+    public Func<ServiceBackends, ServiceBackends> Observe { get; init; } = backends => backends;
+
     /// <summary>The other managers and the store's members; null on a worker.</summary>
     internal ManagerPart? Part { get; init; }
 

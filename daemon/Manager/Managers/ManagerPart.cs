@@ -280,6 +280,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 AdmitPeerChange = hold.AdmitChangeAsync,
                 HealthViews = health,
                 PeerRoutes = () => _node.PeerRoutes,
+                Observe = _node.Observe,
                 Flows = _node.ReadFlows,
                 NewPortHolderFinder = () => _node.IsWitness ? null
                     : HostSockets.HolderFinder(NodeResolver.Reserved(_options.ResolverAddresses)),

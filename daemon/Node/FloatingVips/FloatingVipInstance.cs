@@ -256,7 +256,8 @@ internal sealed class FloatingVipInstance : IDisposable
         FollowInterfaces(host);
         var next = _tracker.Evaluate(host, Plan.Priority);
         var waiting = WithoutAddress(routers);
-        if (Plan.Unfit is { } unfit)
+        var unfit = Plan.Unfit ?? _services.WhyYielded(Plan.Set);
+        if (unfit is not null)
             next = (0, unfit);
         else if (next.Priority > 0 && InterfaceWithoutIPv6() is { } link)
             next = (0, $"IPv6 is disabled on {link}, and the floating VIP has an IPv6 address");
@@ -275,7 +276,7 @@ internal sealed class FloatingVipInstance : IDisposable
         if (next.Priority < _priority.Priority && !_newSettings)
             _fenced?.Unpin();
         _priority = next;
-        _states.Observed(Plan.Vips, _tracker.Summary, Plan.Unfit is not null || waiting is not null, IsResuming());
+        _states.Observed(Plan.Vips, _tracker.Summary, unfit is not null || waiting is not null, IsResuming());
         _takeover.Reconcile(Plan.Vips, Plan.Vips.Any(vip => vip.OnTakeover is not null) ? CurrentTenure() : null,
             (action, message) => _record(this, action, message));
         if (Plan.Converting && _coming is null && next.Priority > 0 && Holds)

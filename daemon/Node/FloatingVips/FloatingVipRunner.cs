@@ -82,11 +82,13 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _footprint = new VipFootprint(_journal, sysctls, held, _dispatcher, _logger);
         _footprint.AdoptAddresses();
         _services = new VipServices(nodeId, _store, set => _states.GetOrAdd(set, _ => new VipStateReporter(_notifier)), _dispatcher,
-            Record, time, _logger, peers, _watchdog, () => _incarnation, held);
+            Record, time, _logger, peers, _watchdog, () => _incarnation, held, set => Reachability!().WhyYielded(set));
     }
 
     /// <summary>Whether the managers say that this node is not a member; the result is null while they do not answer.</summary>
     public required Func<bool?> IsNodeRemoved { get; init; }
+
+    public required Func<ReachabilityTable> Reachability { get; init; }
 
     /// <summary>The instance of a set; null: not on this node, or refused.</summary>
     public FloatingVipInstance? Instance(string set) => _instances.GetValueOrDefault(set);

@@ -25,6 +25,10 @@ public sealed class UpstreamKindsTests : IDisposable
 
     private static byte[] Good(byte[] query) => FakeUpstream.Answer(query, "192.0.2.80");
 
+    [Fact]
+    public void Even_the_shortest_name_is_asked_with_a_capital_letter() => Assert.All(Enumerable.Range(0, 100),
+        _ => Assert.True(IsMixed(new UpstreamQuery(DnsName.Encode("1.a"), RrType.A, false, false, false).Encode())));
+
     private static bool IsMixed(byte[] query) => FakeUpstream.Name(query).Any(char.IsAsciiLetterUpper);
 
     private static byte[] LowerCased(byte[] answer)

@@ -33,6 +33,9 @@ internal static class BackendsView
                 output.WriteLine($"{backend.Endpoint}: {(backend.Balanced == 0 ? "gets no new connections: " : "")}{reason}");
             foreach (var prober in backend.Probers.Where(prober => prober.Reason.Length > 0))
                 output.WriteLine($"{backend.Endpoint}: health check from {prober.Node} returned {prober.Outcome}: {prober.Reason}");
+            if (backend.Path is { } path)
+                output.WriteLine(
+                    $"{backend.Endpoint}: this node cannot reach it{(path == PathState.Down ? "" : " with full-size packets")}");
             if (backend.Held is { } held)
                 output.WriteLine($"{backend.Endpoint}: still in use: {held}");
             if (backend.MissingIpVersion is { } version)

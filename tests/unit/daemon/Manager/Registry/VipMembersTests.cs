@@ -33,6 +33,16 @@ public sealed class VipMembersTests : IAsyncLifetime
     public async Task DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
+    public async Task Removing_the_node_labels_leaves_only_the_named_nodes_eligible()
+    {
+        await Registry.Vips.CreateAsync(Plain with { Priorities = ["n2=150"], NodeLabels = new() { ["edge"] = "yes" } });
+
+        await Registry.Vips.UpdateAsync("front", new VipUpdateRequest { NodeLabels = [] });
+
+        Assert.Equal([Id(2)], Plan(Id(2)).Peers);
+    }
+
+    [Fact]
     public async Task A_node_that_rejoins_under_its_name_has_its_priority_and_interface()
     {
         await Registry.Vips.CreateAsync(Plain with { NodeInterfaces = ["n2=ens18"] });
