@@ -16,7 +16,7 @@ public static class SocketFilter
     /// <summary>Passes packets that have all these bytes.</summary>
     public static SocketFilterInstruction[] Bytes(params (uint Offset, byte Value)[] bytes) =>
     [
-        .. bytes.SelectMany(SocketFilterInstruction[] (one, index) =>
+        .. bytes.SelectMany(IEnumerable<SocketFilterInstruction> (one, index) =>
             [new(LoadAbsolute, 0, 0, one.Offset), new(JumpEqual, 0, (byte)((2 * (bytes.Length - index)) - 1), one.Value)]),
         new(Return, 0, 0, Whole), new(Return, 0, 0, 0),
     ];

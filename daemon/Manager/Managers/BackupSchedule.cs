@@ -42,8 +42,12 @@ internal sealed partial class BackupSchedule(
     public static string NewPath(string stateDirectory, string kind, BackupHeader header)
     {
         FileOps.CreateDirectory(FolderIn(stateDirectory), FileOps.PrivateDirectory);
-        return Path.Combine(FolderIn(stateDirectory), string.Create(CultureInfo.InvariantCulture,
-            $"{kind}-{header.TakenAt:yyyyMMdd'T'HHmmss'Z'}-i{header.Incarnation}-r{header.Revision}.backup"));
+        var stem = Path.Combine(FolderIn(stateDirectory), string.Create(CultureInfo.InvariantCulture,
+            $"{kind}-{header.TakenAt:yyyyMMdd'T'HHmmss'Z'}-i{header.Incarnation}-r{header.Revision}"));
+        // A cluster that this host has just left may have been at the same revision in the same second.
+        return BackupFile.HeaderOf($"{stem}.backup") is { } other && other.ClusterId != header.ClusterId
+            ? $"{stem}-{header.ClusterId}.backup"
+            : $"{stem}.backup";
     }
 
     /// <param name="trust">The cluster's CAs; null while they cannot be read.</param>

@@ -1,4 +1,5 @@
 using OverlayNet.Dns;
+using OverlayNet.Dns.Forward;
 
 namespace OverlayNet.UnitTests.Dns;
 
