@@ -52,6 +52,9 @@ public sealed record Peer
     /// <summary>HOST:PORT of its managers as an operator gave them, tried before those in <see cref="Site"/>; null: none.</summary>
     public IReadOnlyList<string>? Addresses { get; init; }
 
+    /// <summary>The operator's own, which the peer does not see; null: none.</summary>
+    public IReadOnlyDictionary<string, string>? Labels { get; init; }
+
     /// <summary>Null while its managers are heard.</summary>
     public PeerSilence? Silence { get; init; }
 
@@ -190,7 +193,8 @@ public sealed record PeerToken(string Token, string Host, string? Dc = null);
 /// <summary>Null leaves a setting as it is.</summary>
 /// <param name="Addresses">An empty list leaves only the addresses that the peer reports.</param>
 /// <param name="Token">A new token from the peer, which replaces the secret in both clusters.</param>
-public sealed record PeerUpdateRequest(IReadOnlyList<string>? Addresses = null, string? Allow = null, string? Token = null);
+public sealed record PeerUpdateRequest(IReadOnlyList<string>? Addresses = null, string? Allow = null, string? Token = null,
+    Dictionary<string, string>? Labels = null);
 
 /// <param name="From">Null: the name that the cluster gives to joining nodes.</param>
 public sealed record DcRenameRequest(string Name, string? From = null);
@@ -210,7 +214,8 @@ public sealed record PeerAcceptResponse(string ClusterId, int Slot, PeerSite Sit
 /// <param name="Ways">For each of its nodes: direct, gateway or none. Empty where this node takes no part.</param>
 /// <param name="Mtu">The largest packet of a container that reaches it from this node. Null where this node takes no part.</param>
 public sealed record PeerReport(string Name, string Allow, IReadOnlyList<string> Offers, IReadOnlyDictionary<string, string> Ways,
-    PeerSilence? Silence = null, IReadOnlyList<string>? Addresses = null, int? Mtu = null);
+    PeerSilence? Silence = null, IReadOnlyList<string>? Addresses = null, int? Mtu = null,
+    IReadOnlyDictionary<string, string>? Labels = null);
 
 /// <summary>Stricter than <see cref="OverlayNetJson"/>, as it reads what strangers send: nothing that is needed may be missing.</summary>
 [JsonSourceGenerationOptions(

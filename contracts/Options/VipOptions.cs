@@ -42,7 +42,8 @@ public static class VipOptions
         new SpecOption("--equal-priorities", nameof(VipSpec.EqualPriorities), Switch,
             "Allow nodes to have the same priority, as keepalived does. Among them, the current holder keeps the floating VIP.")
             .Stored((FloatingVip vip) => vip.EqualPriorities, (vip, value) => vip with { EqualPriorities = value }),
-        new SpecOption("--node-label", nameof(VipSpec.NodeLabels), Labels, "Allow only nodes with this label to hold the floating VIP.")
+        new SpecOption("--node-label", nameof(VipSpec.NodeLabels), Labels,
+            "Let the nodes with this label hold the floating VIP, and no others but those that --priority names.")
         { Default = "all nodes" }.Stored((FloatingVip vip) => vip.NodeLabels, (vip, value) => vip with { NodeLabels = value }),
         new SpecOption("--sync-group", nameof(VipCreateRequest.SyncGroup), Text,
             "Sync group to join. Floating VIPs in the same group always move together.")

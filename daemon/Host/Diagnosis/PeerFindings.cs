@@ -16,7 +16,7 @@ internal sealed class PeerFindings(NodeContext local, PeerProber prober)
             peer.Name, peer.Allow, [.. peer.Site.Exports.Select(export => export.Name)],
             peer.Site.Nodes.Where(_ => peer.NodeNumbers.ContainsKey(local.Membership.NodeId)).DistinctBy(node => node.Name)
                 .ToDictionary(node => node.Name, node => PeerRoutes.Word(prober.Routes.To(peer, node))),
-            peer.Silence, peer.ManagerAddresses(), MtuTo(peer))),
+            peer.Silence, peer.ManagerAddresses(), MtuTo(peer), peer.Labels)),
     ];
 
     public IEnumerable<PartStatus> Parts(long revision) =>

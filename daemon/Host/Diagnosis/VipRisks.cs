@@ -30,7 +30,7 @@ internal static class VipRisks
         yield return obstacles is [var first, ..]
             ? Risk([only], $"no other node can hold the floating VIP now ({Some(obstacles.Select(one => one.Problem))})", first.Remedy)
             : Risk([only], "it is the only node that may hold the floating VIP", snapshot.DataNodes.Skip(1).Any()
-                ? $"give a second node a priority: overlaynet vip update --priority {only.Name}=N --priority NODE=N {vip.Name}"
+                ? $"give a second node a priority: overlaynet vip update --priority-add NODE=N {vip.Name}"
                 : "join a second host to the cluster, and give it a priority with 'overlaynet vip update --priority'");
     }
 

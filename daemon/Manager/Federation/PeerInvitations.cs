@@ -64,8 +64,13 @@ internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets s
         PeeringRules.CheckAllow(request.Allow ?? before.Allow);
         Limits.Check("addresses", request.Addresses?.Count ?? 0, PeeringRules.MaxAddresses, "addresses of a peer");
         var addresses = request.Addresses?.Select(address => AddressOf("addresses", address)).Distinct().ToList();
-        Peer Changed(Peer peer) =>
-            peer with { Allow = request.Allow ?? peer.Allow, Addresses = addresses is [] ? null : addresses ?? peer.Addresses };
+        var labels = request.Labels is null ? null : Names.UserLabels(request.Labels);
+        Peer Changed(Peer peer) => peer with
+        {
+            Allow = request.Allow ?? peer.Allow,
+            Addresses = addresses is [] ? null : addresses ?? peer.Addresses,
+            Labels = labels is { Count: 0 } ? null : labels ?? peer.Labels,
+        };
         if (request.Token is null)
             return await registry.Peers.UpdateAsync(name, Changed, null, null, by, cancel);
         var (answer, secret) = await RedeemAsync(name, Parse(request.Token), Changed(before).ManagerAddresses(), before, cancel);

@@ -164,6 +164,11 @@ public sealed class PeerUpkeepTests
         home.Cli("peer", "update", "--address", "192.0.2.77", "dc2");
         UntilHeard();
 
+        home.Cli("peer", "update", "--label-add", "tier=backup", "--label-add", "zone=west", "dc2");
+        home.Cli("peer", "update", "--label-rm", "tier", "dc2");
+        Wait.Until("the label selects the peer", () => home.Cli("peer", "ls", "-q", "--filter", "label=zone=west").Text == "dc2");
+        Assert.Equal("""{"zone":"west"}""", home.Get("/v1/peers/dc2")["labels"]!.ToJsonString());
+
         other.Cli("peer", "update", "--allow", "none", "dc1");
         other.Cli("restore", "--force", backup);
         Converge(other, [other]);

@@ -124,12 +124,16 @@ internal static class PeerCommands
         var token = Inputs.Text("--token",
             "Token from 'overlaynet peer token create --renew' in the peer cluster. Replaces the secret in both clusters. " +
                 "Unchanged if omitted.", "TOKEN");
-        var command = new CliCommand("update", "Change a peer cluster's address, secret or access level. Imports and exports are kept.",
+        var command = new CliCommand("update", "Change a peer cluster's address, secret, access level or labels. Imports and exports stay.",
             "peer update --allow none west") { addresses, allow, token, name };
-        var lists = new ListFlags<Peer, PeerUpdateRequest>(shell, command, [EditableList.Of<Peer, PeerUpdateRequest>(
-            "--address", "HOST[:PORT]", ListRules.Hosts, peer => peer.Addresses ?? [], (request, all) =>
-                request with { Addresses = all })]);
-        Objects.RequireChange(command, "give --address, --allow or --token");
+        var lists = new ListFlags<Peer, PeerUpdateRequest>(shell, command,
+        [
+            EditableList.Of<Peer, PeerUpdateRequest>("--address", "HOST[:PORT]", ListRules.Hosts, peer => peer.Addresses ?? [],
+                (request, all) => request with { Addresses = all }),
+            EditableList.OfLabels<Peer, PeerUpdateRequest>(peer => peer.Labels ?? new Dictionary<string, string>(),
+                (request, all) => request with { Labels = all }),
+        ]);
+        Objects.RequireChange(command, "give --address, --allow, --token, --label-add or --label-rm");
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
             await lists.UpdateAsync(parsed, api, PeeringApi.Show.For(parsed.GetValue(name)!), PeeringApi.Update.For(parsed.GetValue(name)!),
                 () => new(parsed.GetValue(addresses) switch { null or [] => null, [""] => [], var given => given },
@@ -175,7 +179,7 @@ internal static class PeerCommands
     private static CliCommand List(Shell shell)
     {
         var command = new CliCommand("ls", "List peer clusters, their reachability and the services they export.", "peer ls");
-        var options = new ListOptions(shell, command, hasLabels: false, "NAME", "MANAGERS", "WAYS", "ALLOWED", "OFFERS", "TROUBLE");
+        var options = new ListOptions(shell, command, hasLabels: true, "NAME", "MANAGERS", "WAYS", "ALLOWED", "OFFERS", "TROUBLE");
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var body = await api.SendAsync(PeeringApi.List, cancellation);
@@ -184,7 +188,7 @@ internal static class PeerCommands
         return command;
     }
 
-    private static ListRow Row(PeerReport peer) => new(null, peer.Name,
+    private static ListRow Row(PeerReport peer) => new(peer.Labels ?? new Dictionary<string, string>(), peer.Name,
         peer.Silence is null ? "heard" : $"unreachable for {Text.Age(peer.Silence.SinceUnixMs, DateTimeOffset.UtcNow)}",
         Text.Or(string.Join(", ", peer.Ways.Values.CountBy(route => route).Select(route => $"{route.Key}: {route.Value}"))),
         peer.Allow, Text.Or(string.Join(", ", peer.Offers)), Text.Or(peer.Silence?.Reason));

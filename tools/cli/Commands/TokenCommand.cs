@@ -25,6 +25,7 @@ internal static class TokenCommand
         var command = new CliCommand("show",
             "Show the join tokens and the command to join with each token.", "token show", "token show --quiet worker") { role,
             quiet };
+        command.Aliases.Add("inspect");
         command.Validators.Add(result =>
         {
             if (result.GetValue(quiet) && result.GetValue(role) is null)

@@ -35,6 +35,19 @@ public sealed class BackupReaderTests
     }
 
     [Fact]
+    public void A_new_clusters_backup_does_not_replace_the_former_clusters_of_the_same_second()
+    {
+        using var directory = new TempDirectory();
+        var former = new BackupHeader(BackupFile.FormatName, "former", 1, 2, DateTimeOffset.UnixEpoch, "n1", true);
+        string PathOf(BackupHeader header) => BackupSchedule.NewPath(directory.File("state"), BackupSchedule.Kind, header);
+        var path = PathOf(former);
+        new BackupFile(former, []).Save(path);
+
+        Assert.Equal(path, PathOf(former));
+        Assert.NotEqual(path, PathOf(former with { ClusterId = "next" }));
+    }
+
+    [Fact]
     public void An_object_from_before_the_size_limit_is_read() =>
         Assert.Equal(8 << 20, new BackupReader(Open(TextOf(1, 8 << 20)), "f").Read().Content[0].Value.Length);
 
