@@ -11,6 +11,7 @@ public sealed class ReachabilityTests
     public void Nodes_avoid_backends_behind_a_broken_path_and_the_summary_names_the_node_that_is_cut_off()
     {
         using var cluster = Cluster.Start();
+        using var upstream = cluster.ServeUpstreamDns();
         var (manager, cut) = (cluster.Nodes[0], cluster.Nodes[2]);
         manager.Cli("network", "create", "--subnet", "10.20.0.0/24", "--subnet6", "fd00:20::/64", "app");
         manager.Cli("service", "create", "--network", "app", "--port", "8080:80", "web");
