@@ -19,7 +19,7 @@ internal readonly record struct ProbeHistory(bool IsUp, uint Results, bool WasEv
     /// <summary>Recent results contradict <see cref="IsUp"/>, so the probe is repeated at once.</summary>
     public bool IsUnsettled => IsUp ? AnswersIn(1) == 0 : AnswersIn(RoundsToRise) > 0;
 
-    /// <summary>It answers now, which is more than <see cref="IsUp"/>: that also holds before the first probe, and while it falls.</summary>
+    /// <summary>It answers now. <see cref="IsUp"/> also holds before the first probe, and while it falls.</summary>
     public bool IsAnswering => IsUp && WasEverAnswered && AnswersIn(RoundsToRise) > 0;
 
     public ProbeHistory Add(bool isAnswered)

@@ -5,7 +5,7 @@ namespace OverlayNet.Daemon.Reachability;
 /// <param name="Period">It is due in every so many cycles.</param>
 internal readonly record struct WantedProbe<TKey>(TKey Key, ProbeHistory Initial, bool IsUrgent = true, int Period = 1);
 
-/// <summary>Keeps the history of each probe, and chooses the probes of a cycle within a fixed budget. No I/O, and not thread-safe.</summary>
+/// <summary>Keeps the history of each probe, and chooses the probes of a cycle within a fixed budget. Not thread-safe.</summary>
 /// <param name="maxProbes">In one cycle. An eighth is kept for those that are not urgent, so that they are not starved.</param>
 internal sealed class ProbeSchedule<TKey>(int maxProbes) where TKey : notnull
 {
