@@ -108,7 +108,8 @@ public sealed class VrrpInterface : IDisposable
             : usable.Find(a => a.Address.Equals(primary) && a.Flags.HasFlag(AddressFlags.Secondary));
         return new InterfaceView(
             primary,
-            [.. virtualAddresses.Where(wanted => restored.Contains(wanted.Address) || !usable.Exists(a => a.Address.Equals(wanted.Address)))],
+            [.. virtualAddresses.Where(wanted => restored.Contains(wanted.Address)
+                || !usable.Exists(a => a.Address.Equals(wanted.Address)))],
             link?.Mac,
             [.. virtualAddresses.Where(own => demoted?.PrefixLength == own.PrefixLength
                 && new IPNetwork(demoted.Address, demoted.PrefixLength).Contains(own.Address)
