@@ -93,6 +93,7 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(List<NodeTraffic>))]
 [JsonSerializable(typeof(List<OwnBackendState>))]
 [JsonSerializable(typeof(List<VipAbility>))]
+[JsonSerializable(typeof(List<ReachabilityRow>))]
 [JsonSerializable(typeof(List<VipConnection>))]
 [JsonSerializable(typeof(DnsQueryReport))]
 [JsonSerializable(typeof(List<DnsTableEntry>))]

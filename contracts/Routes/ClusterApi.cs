@@ -19,6 +19,9 @@ public static class ClusterApi
         ],
     };
 
+    public static readonly ApiOperation<NoBody, List<ReachabilityRow>> Reachability = new("GET", "/v1/reachability", Access.Read,
+        "List the broken overlay paths that each node reports");
+
     public static readonly ApiOperation<NoBody, ApplyRequest> Export = new("GET", "/v1/export", Access.Read,
         "Export networks, services and floating VIPs in the format of POST /v1/apply");
 

@@ -62,6 +62,7 @@ internal static class ManagerRoutes
 
         ClusterApi.Snapshot.Answer(call => call.Current.ToContract()),
         ClusterApi.Watch.Handle(WatchStream.AnswerAsync),
+        ReachabilityRoute.Manager,
 
         TokensApi.Show.Answer(async call => await call.Secrets.TokensAsync(call.Aborted) with { Host = Host(call) }),
         TokensApi.Rotate.Answer(RotateTokensAsync),

@@ -14,7 +14,8 @@ namespace OverlayNet.Daemon.Hosting;
 internal static class LocalApi
 {
     /// <summary>Reads of what managers know beside the registry: a worker's copy has it not.</summary>
-    private static readonly string[] OnlyAtManagers = [ManagersApi.List.Path, EndpointsApi.Drain.Path, NetworksApi.Propagation.Path];
+    private static readonly string[] OnlyAtManagers =
+        [ManagersApi.List.Path, EndpointsApi.Drain.Path, NetworksApi.Propagation.Path, ClusterApi.Reachability.Path];
 
     /// <param name="member">Null: the node is a member of nothing.</param>
     public static void Map(IEndpointRouteBuilder app, INodeControl daemon, Func<Member?> member, EventLog audit, ILogger logger)

@@ -76,6 +76,9 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     /// <summary>The CAs that this node trusts.</summary>
     public IReadOnlyList<X509Certificate2> Authorities => _identity.Current.Authorities;
 
+    /// <inheritdoc cref="SummaryWriter.TimeoutOf"/>
+    public TimeSpan HeartbeatTimeout => SummaryWriter.TimeoutOf(_options.HeartbeatInterval);
+
     public ManagerPeers Peers { get; }
 
     public Propagation Propagation { get; }

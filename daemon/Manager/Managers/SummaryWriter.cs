@@ -12,12 +12,15 @@ internal sealed class SummaryWriter(ClusterRegistry registry, string nodeId, Tim
 
     // A service also changes its state without changing itself, for example when a backend takes too long to start.
     private static readonly TimeSpan FullPeriod = TimeSpan.FromSeconds(5);
-    private readonly TimeSpan _timeout = TimeSpan.FromSeconds(Math.Max(1, heartbeatInterval.TotalSeconds) * MissedHeartbeats);
+    private readonly TimeSpan _timeout = TimeoutOf(heartbeatInterval);
     private SummaryInput? _stored;
     private Snapshot? _last;
     private long _fullAt;
 
     public Loop Loop => Loop.Every("health summary", Period, TryUpdateAsync);
+
+    /// <summary>How long a node's last heartbeat counts.</summary>
+    public static TimeSpan TimeoutOf(TimeSpan interval) => TimeSpan.FromSeconds(Math.Max(1, interval.TotalSeconds) * MissedHeartbeats);
 
     private async Task TryUpdateAsync(CancellationToken stop)
     {
