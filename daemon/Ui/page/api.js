@@ -1,13 +1,13 @@
 // Requests to the page's server.
 
-async function ask(path, words) {
-  const response = await fetch(path, words && { method: 'POST', body: JSON.stringify(words) });
+async function ask(path, words, signal) {
+  const response = await fetch(path, { signal, ...words && { method: 'POST', body: JSON.stringify(words) } });
   if (response.ok) return response;
   const text = await response.text();
   throw new Error(text.startsWith('{') ? JSON.parse(text).message : text);
 }
 
-export const get = async path => (await ask(path)).json();
+export const get = async (path, signal) => (await ask(path, null, signal)).json();
 
 // Runs "overlaynet WORDS". A request that fails looks like a command that did.
 export const run = words => ask('run', words).then(response => response.json())

@@ -1,5 +1,5 @@
 // What the page knows of the cluster, and how that is kept fresh.
-import { get, lines, report } from './api.js';
+import { get, lines } from './api.js';
 import { changed } from './dom.js';
 
 const INTERVAL_MS = 2000, REST_PER_WORK = 50, MOST_INTERVAL_MS = 15000, GONE_SHOWN_MS = 60000;
@@ -7,8 +7,10 @@ const MOST_EVENTS = 1000, MOST_POINTS = 240, MOST_WATCHED = 5, MOST_MOVES = 8;
 const MAX_SILENCE_MS = 10000;
 
 export const cluster = {
-  trouble: '', allowChanges: false, status: null, snapshot: null, byId: new Map(), doctor: null, events: [],
+  trouble: '', allowChanges: false, status: null, snapshot: null, byId: new Map(), events: [],
   explained: [], tunnel: null, peers: [],
+  // While the matrix is shown: { rows } from a manager, or { failure }.
+  reachability: null,
   // By a service's id: its backends by name, each with its rates so far. Kept for the newest few that were looked at.
   backends: new Map(),
   // The nodes whose connections are missing from the counts of the service that is shown.
@@ -26,13 +28,6 @@ export function watch(serviceId) {
   refresh();
 }
 
-export async function examine() {
-  cluster.doctor = null;
-  changed();
-  cluster.doctor = { ...await report(['doctor', '--json']), at: Date.now() };
-  changed();
-}
-
 let wake = () => {}, isAsked = false;
 
 export function refresh() {
@@ -45,7 +40,6 @@ export async function follow() {
   cluster.allowChanges = await get('allow-changes');
   document.addEventListener('visibilitychange', refresh);
   followEvents();
-  examine();
   for (let shortest = Infinity; ;) {
     const began = performance.now();
     isAsked = false;
@@ -70,6 +64,8 @@ async function read() {
   if (status.registryRevision !== cluster.snapshot?.revision) take(await get('v1/snapshot'));
   cluster.status = status;
   cluster.health = new Map(status.health?.entries.map(entry => [`${entry.kind}/${entry.id}`, entry]));
+  if (location.hash.startsWith('#reachability')) readReachability();
+  else cluster.reachability = null;
   if (location.hash.startsWith('#vips')) cluster.explained = await get('v1/vip-explain');
   if (location.hash.startsWith('#sites')) [cluster.tunnel, cluster.peers] = await Promise.all([get('v1/tunnel'), get('v1/peering')]);
   for (const [id, known] of cluster.backends) {
@@ -79,6 +75,18 @@ async function read() {
     cluster.uncounted = traffic.filter(({ backends }) => !backends).map(({ node }) => node);
     sample(known, reports, countsByBackend(traffic));
   }
+}
+
+let isAskingManager = false;
+
+// Nothing waits for this: a worker asks a manager, which may be out of reach.
+async function readReachability() {
+  if (isAskingManager) return;
+  isAskingManager = true;
+  cluster.reachability = await get('v1/reachability', AbortSignal.timeout(MAX_SILENCE_MS))
+    .then(rows => ({ rows }), error => ({ failure: error.name === 'TimeoutError' ? 'The request timed out.' : error.message }));
+  isAskingManager = false;
+  changed();
 }
 
 function take(snapshot) {
@@ -126,11 +134,20 @@ function sample(known, reports, traffic) {
   }
 }
 
+// Newest first. After a break the stream repeats its events.
+function addEvent(event) {
+  const { events } = cluster;
+  if (events.some(({ sequence, node }) => sequence === event.sequence && node === event.node)) return;
+  const at = Date.parse(event.time), older = events.findIndex(other => other.at <= at);
+  events.splice(older < 0 ? events.length : older, 0, { ...event, at });
+  events.splice(MOST_EVENTS);
+}
+
+// The managers' events too: only one of them records a change of health.
 async function followEvents() {
   try {
-    for await (const line of lines(`v1/events?follow=true&since=${cluster.events[0]?.sequence ?? '1h'}`)) {
-      const event = JSON.parse(line);
-      if (event.sequence !== cluster.events[0]?.sequence && cluster.events.unshift(event) > MOST_EVENTS) cluster.events.pop();
+    for await (const line of lines('v1/events?follow=true&cluster=true&since=1h')) {
+      addEvent(JSON.parse(line));
       changed();
     }
   } catch {

@@ -7,7 +7,7 @@ const TONES = {
   bad: ['unhealthy', 'unreachable', 'down', 'gone', 'error', 'disconnected', 'none'],
 };
 const MAX_CLOSED_TEXT = 80;
-const SIGNS = { quiet: '○', good: '●', warn: '▲', bad: '✖' };
+export const SIGNS = { quiet: '○', good: '●', warn: '▲', bad: '✖' };
 
 export const toneOf = word => Object.keys(TONES).find(tone => TONES[tone].includes(word)) ?? 'warn';
 export const badge = (word, tone = toneOf(word)) =>

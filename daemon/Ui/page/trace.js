@@ -1,10 +1,15 @@
-// The way of one name as a picture: client, VIP, backends, and their nodes.
+// A request's path as a picture: the client, the VIP, the nodes and the backends. It marks the hop that lost the packet.
 import { report } from './api.js';
 import { cluster } from './cluster.js';
 import { h, changed } from './dom.js';
+import { lossOf } from './loss.js';
 import { badge, choice, form, long, onDemand, quiet } from './parts.js';
 
 const MOST_BOXES = 12;
+const STAGES = ['client', 'vip', 'host', 'underlay', 'nodes', 'backends'];
+const STAGE_OF_HOP = {
+  route: 'client', socket: 'client', target: 'vip', balancer: 'vip', tunnel: 'vip', kernel: 'vip', underlay: 'nodes', mtu: 'nodes',
+};
 const traces = new Map();
 
 export function trace(service) {
@@ -25,27 +30,57 @@ export function trace(service) {
   ];
 }
 
-function picture({ from, hops, paths }, service) {
+function picture(report, service) {
   const isBroken = path => path.hops.some(hop => !hop.ok) || (path.probe && path.probe.outcome !== 'answered');
-  const path = paths.find(isBroken) ?? paths[0] ?? { hops: [] };
-  const among = (...kinds) => path.hops.filter(hop => kinds.includes(hop.hop));
-  const [route, vip, underlay] = [among('route'), among('target', 'balancer', 'tunnel'), among('underlay')];
-  const behind = path.hops.filter(hop => ![route, vip, underlay].some(stage => stage.includes(hop)));
-  const probe = path.probe ? [{ ok: path.probe.outcome === 'answered', message: `${path.address}: ${path.probe.outcome}` }] : [];
-  const stages = [box(from, [...route, ...hops]), box(service.name, [...vip, ...probe]), boxes(behind), boxes(underlay)];
+  const path = report.paths.find(isBroken) ?? report.paths[0] ?? { hops: [] };
+  const names = { client: report.from, vip: service.name };
+  const notes = [
+    ...path.hops.flatMap(hop => notesOn(hop, report)), ...report.hops.map(hop => ({ ...hop, stage: 'client' })), ...probeNotes(path),
+  ].map(note => ({ ...note, object: names[note.stage] ?? note.object }));
   return h('ol', { class: 'way', 'aria-label': 'Request path from the client to the backends' },
-    stages.map(stage => stage && h('li', {}, stage)));
+    STAGES.map(stage => boxes(notes.filter(note => note.stage === stage))));
 }
 
-function boxes(hops) {
-  const names = [...new Set([...hops.filter(hop => !hop.ok), ...hops].map(hop => hop.object))];
-  return names.length > 0 && h('ul', {},
-    names.slice(0, MOST_BOXES).map(name => h('li', {}, box(name, hops.filter(hop => hop.object === name)))),
-    names.length > MOST_BOXES && h('li', { class: 'quiet' }, `and ${names.length - MOST_BOXES} more`));
+// A hop that fails because its packet was lost elsewhere is an effect, and the fault goes to that place.
+function notesOn(hop, report) {
+  const [note, loss] = [{ ...hop, stage: STAGE_OF_HOP[hop.hop] ?? 'backends' }, lossOf(hop)];
+  if (hop.hop === 'avoided') return [{ ...note, ok: false, effect: 'not used' }];
+  if (!loss) return [note];
+  const cause = { ...placeOf(loss, report), ok: false, mark: loss.mark, message: loss.text, remedy: hop.remedy };
+  // A kernel hop is the verdict on the probe, and no place of its own.
+  return hop.hop === 'kernel' ? [cause] : [cause, { ...note, effect: 'affected', remedy: null }];
 }
 
-function box(name, hops) {
-  const fault = hops.find(hop => !hop.ok);
-  return h('div', { class: fault ? 'hop broken' : 'hop' }, fault ? badge(`${name}: failed`, 'bad') : badge(name, 'good'),
-    long((fault ?? hops.at(-1))?.message), fault?.remedy && onDemand('Remedy', h('code', {}, fault.remedy)));
+function placeOf({ node, container, missedBy }, report) {
+  if (missedBy) return { stage: 'underlay', object: `Network from ${node} to ${missedBy}` };
+  if (container) return { stage: container === report.from && node === report.node ? 'client' : 'backends', object: container };
+  return { stage: node === report.node ? 'host' : 'nodes', object: node };
+}
+
+function probeNotes({ address, probe, hops }) {
+  if (!probe) return [];
+  const outcome = probe.outcome === 'silent' ? 'timed out' : probe.outcome;
+  const message = `${address}: ${outcome}${probe.backend ? ` (backend ${probe.backend})` : ''}`;
+  return [{ stage: 'vip', ok: probe.outcome === 'answered', message, effect: hops.some(lossOf) && 'affected' }];
+}
+
+const rank = ({ ok, mark, effect }) => mark ? 0 : ok ? 3 : effect ? 2 : 1;
+
+// A box for each object, with its worst note, or else its last.
+function boxes(notes) {
+  const shown = new Map();
+  for (const note of notes) {
+    const before = shown.get(note.object);
+    if (!before || before.ok || rank(note) < rank(before)) shown.set(note.object, note);
+  }
+  const all = [...shown.values()].sort((one, other) => rank(one) - rank(other));
+  return all.length > 0 && h('li', {}, h('ul', {}, all.slice(0, MOST_BOXES).map(note => h('li', {}, box(note))),
+    all.length > MOST_BOXES && h('li', { class: 'quiet' }, `and ${all.length - MOST_BOXES} more`)));
+}
+
+function box({ object, ok, mark, effect, message, remedy }) {
+  const title = ok ? badge(object, 'good')
+    : effect ? badge(`${object}: ${effect}`, 'warn') : badge(`${object}: ${mark ?? 'failed'}`, 'bad');
+  return h('div', { class: ok || effect ? 'hop' : mark ? 'hop broken lost' : 'hop broken' },
+    title, long(message), !ok && remedy && onDemand('Remedy', h('code', {}, remedy)));
 }

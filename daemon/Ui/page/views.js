@@ -1,14 +1,15 @@
 // Each view is a function from what is known to elements.
 import { backendActions, moveAction, nodeAction } from './actions.js';
-import { cluster, examine, watch } from './cluster.js';
+import { cluster, watch } from './cluster.js';
 import { h } from './dom.js';
+import { diagnostics, findings } from './findings.js';
 import { faults, healthColumn, healthLine, healthOf, isStale } from './health.js';
 import { badge, clock, labels, labelText, link, list, long, onDemand, quiet, sparkline, toneOf } from './parts.js';
 import { sortedBy, table } from './table.js';
 import { tiles } from './tiles.js';
 import { trace } from './trace.js';
 
-const MOST_FINDINGS = 20, VNI_MASK = 0xffffff;
+const VNI_MASK = 0xffffff;
 const find = id => cluster.byId.get(id);
 const containers = where => cluster.snapshot.endpoints.filter(endpoint => endpoint.kind === 'container' && where(endpoint));
 const addresses = object =>
@@ -42,13 +43,6 @@ function checkResult(backend) {
   return isRemote(backend) ? 'left to the peer' : backend.check ?? 'none';
 }
 
-function findings(all) {
-  return h('ul', { class: 'findings' },
-    faultsFirst(all, ({ severity }) => severity === 'error').slice(0, MOST_FINDINGS).map(({ severity, object, message, remedy }) =>
-      h('li', {}, badge(severity), ' ', h('strong', {}, object), ': ', message, remedy && onDemand('Remedy', remedy))),
-    all.length > MOST_FINDINGS && h('li', {}, `and ${all.length - MOST_FINDINGS} more`));
-}
-
 function servicesWithStatus() {
   const status = new Map(cluster.status.services.map(service => [`${service.network}/${service.name}`, service]));
   return cluster.snapshot.services.map(service =>
@@ -56,7 +50,7 @@ function servicesWithStatus() {
 }
 
 export function overview() {
-  const { status, snapshot, doctor } = cluster;
+  const { status, snapshot } = cluster;
   const failed = status.parts.filter(part => !part.ok && !part.remoteFault)
     .map(part => ({ severity: 'error', object: `${part.name} on ${status.nodeName}`, message: part.lastError ?? part.detail }));
   return [
@@ -65,9 +59,7 @@ export function overview() {
     h('div', { 'aria-live': 'polite' }, findings(failed), faults()),
     quiet(`As seen from ${status.nodeName}. Networks: ${snapshot.networks.length}, containers: ${containers(() => true).length}.`),
     h('h2', {}, 'Diagnostics (overlaynet doctor)'),
-    h('div', { class: 'controls' }, h('button', { onclick: examine, disabled: !doctor }, 'Run checks again'),
-      !doctor ? 'Running checks…' : doctor.failure ?? `Checks finished at ${clock(doctor.at)}. Findings: ${doctor.findings.length}`),
-    findings(doctor?.findings ?? []),
+    diagnostics(),
     h('h2', {}, 'Nodes'),
     table('Nodes', faultsFirst(snapshot.nodes, node => healthOf('node', node).state !== 'ok'), {
       Name: node => link('nodes', node), Health: healthColumn(node => healthOf('node', node)),
@@ -191,13 +183,13 @@ export const sites = () => [
 ];
 
 const eventTable = rows => table('Events', rows, {
-  Time: sortedBy(event => event.sequence, event => clock(event.time)),
+  Time: sortedBy(event => event.at, event => clock(event.time)),
   Event: event => `${event.kind} ${event.action}`, Object: event => event.object,
-  Message: event => long(event.message),
+  Message: event => long(event.message), 'Recorded on': event => event.node,
 }, 'No events in the last hour.');
 
 export const events = () =>
-  [h('h1', {}, 'Events'), quiet(`Events recorded on ${cluster.status.nodeName}, newest first.`), eventTable(cluster.events)];
+  [h('h1', {}, 'Events'), quiet(`Events of ${cluster.status.nodeName} and the managers, newest first.`), eventTable(cluster.events)];
 
 export function search(text) {
   const wanted = text.toLowerCase();

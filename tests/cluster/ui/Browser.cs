@@ -34,6 +34,13 @@ public sealed class Browser : IDisposable
     public string Evaluate(string expression) =>
         $"{Send("/execute/sync", new JsonObject { ["script"] = $"return {expression}", ["args"] = new JsonArray() })}";
 
+    /// <summary>Replaces the server's answers to one of the page's requests.</summary>
+    /// <param name="answer">A JavaScript function of the real answer's JSON. If it throws, the request fails.</param>
+    public void Mock(string path, string answer) => Evaluate($$"""
+        void (real => window.fetch = async (path, options) => path == '{{path}}'
+          ? Response.json(({{answer}})(await (await real(path, options)).json())) : real(path, options))(window.fetch)
+        """);
+
     public void Until(string selector, string pattern = "") => Wait.Until($"{selector} shows '{pattern}'",
         () => Evaluate($"[...document.querySelectorAll(`{selector}`)].some(e => /(?:{pattern})/s.test(e.textContent))") == "true",
         TimeSpan.FromSeconds(90), () => Evaluate("document.body.innerText") + string.Concat(Errors));

@@ -18,7 +18,21 @@ public sealed class LayoutTests
           .map(e => `${e.nodeName} ${e.textContent.slice(0, 80)}`).join('\n')
         """;
 
-    private static readonly string[] Views = ["nodes", "services", "networks", "vips", "sites", "events", "capture"];
+    // The pairs of 100 nodes whose cell, found as a reader would by name or group, does not have the sign of stateOf.
+    private const string WrongCells = """
+        (() => {
+          const rows = [...document.querySelectorAll('.matrix tbody tr')], numbers = Array.from({ length: 100 }, (_, index) => index + 1);
+          const groups = new Map([...document.querySelectorAll('[aria-label=Groups] tbody tr')]
+            .map(row => [row.cells[0].textContent, row.cells[1].textContent.split(', ')]));
+          const members = rows.map(row => row.cells[0].textContent).map(label => groups.get(label) ?? [label]);
+          const at = numbers.map(number => members.findIndex(names => names.includes(`node${number}`)));
+          const signs = { down: '✖', smallPackets: '▲', unknown: '?', false: '·' };
+          return numbers.flatMap(a => numbers.filter(b => a != b && rows[at[a - 1]].cells[at[b - 1] + 1].textContent != signs[stateOf(a, b)])
+            .map(b => `${a} to ${b}`)).join();
+        })()
+        """;
+
+    private static readonly string[] Views = ["nodes", "services", "networks", "reachability", "vips", "sites", "events", "capture"];
     private static readonly bool WritesPictures = Environment.GetEnvironmentVariable("OVERLAYNET_SCREENSHOTS") == "1";
     private readonly List<string> _misfits = [];
 
@@ -57,6 +71,62 @@ public sealed class LayoutTests
 
         Assert.True(_misfits.Count == 0, string.Join('\n', _misfits));
         Assert.Empty(browser.Errors);
+    }
+
+    [Fact]
+    public void The_matrix_of_100_nodes_is_readable_and_true_of_every_pair()
+    {
+        using var cluster = Cluster.Start(1);
+        using var ui = PageTests.Start(cluster.Nodes[0], out var address);
+        using var browser = new Browser(cluster.Nodes[0].Netns);
+        browser.Open(address);
+        Show(browser, "reachability");
+
+        ShowMatrix(browser, "false");
+        browser.Until(".matrix tbody", "^Group 1 .100.nodes.·$");
+
+        // One node is cut off, a rack of ten has a small MTU, one path is broken in one direction, and two nodes do not report.
+        ShowMatrix(browser, "a == 37 || b == 37 || a == 5 && b == 64 ? 'down' : a > 90 != b > 90 && 'smallPackets'", silent: "[12, 13]");
+        browser.Until(".matrix [aria-label='node5 to node64: unreachable (VXLAN)']", "✖");
+        browser.Until(".matrix [aria-label='node64 to node5: no fault reported']", "·");
+        browser.Until("main", "98 of 100 nodes report");
+        Assert.Equal("6", browser.Evaluate("document.querySelectorAll('.matrix tbody tr').length"));
+        Assert.Equal("", browser.Evaluate(WrongCells));
+        Measure(browser, "100-nodes", "reachability");
+        Assert.True(_misfits.Count == 0, string.Join('\n', _misfits));
+
+        // No two nodes are alike, so the matrix scrolls in its own frame, and keeps its names in sight.
+        ShowMatrix(browser, "b == a % 100 + 1 && 'down'");
+        browser.Until(".matrix tbody tr:nth-child(100)");
+        Assert.Equal("", browser.Evaluate(WrongCells));
+        foreach (var width in new[] { Phone, Laptop })
+        {
+            browser.Resize(width, dark: false);
+            browser.Evaluate("document.querySelector('.matrix').scrollTo(1000, 1000)");
+            Assert.Equal("true", browser.Evaluate("""
+                (frame => document.documentElement.scrollWidth <= innerWidth && frame.scrollLeft > 0 && frame.scrollTop > 0
+                  && frame.querySelector('td').offsetWidth >= 24
+                  && frame.querySelector('[scope=row]').getBoundingClientRect().left >= frame.getBoundingClientRect().left
+                  && frame.querySelector('[scope=col]').getBoundingClientRect().top >= frame.getBoundingClientRect().top
+                )(document.querySelector('.matrix'))
+                """));
+            if (WritesPictures)
+                Picture(browser, width, $"100-different-nodes-reachability-{width}", inManual: null);
+        }
+        Assert.Empty(browser.Errors);
+    }
+
+    /// <param name="fault">A JavaScript expression: the state of the path from node number a to b, or false.</param>
+    /// <param name="silent">The numbers of the nodes that do not report.</param>
+    private static void ShowMatrix(Browser browser, string fault, string silent = "[]")
+    {
+        browser.Evaluate($"void (window.stateOf = (a, b) => {silent}.includes(a) ? 'unknown' : a != b && ({fault}))");
+        browser.Mock("v1/reachability", """
+            () => Array.from({ length: 100 }, (_, index) => index + 1).map((a, _, all) => ({
+              node: `node${a}`, reports: stateOf(a, a) != 'unknown',
+              brokenPaths: all.map(b => ({ node: `node${b}`, encrypted: false, state: stateOf(a, b) }))
+                .filter(({ state }) => state && state != 'unknown') }))
+            """);
     }
 
     /// <returns>The ID of the service "app".</returns>
@@ -102,14 +172,21 @@ public sealed class LayoutTests
                 browser.Click("#trace");
                 browser.Until(".hop");
             }
-            foreach (var width in new[] { Phone, Laptop })
-            {
-                browser.Resize(width, dark: false);
-                if (browser.Evaluate(Misfits) is { Length: > 0 } found)
-                    _misfits.Add($"{moment}, {view}, {width} pixels:\n{found}");
-                if (WritesPictures)
-                    Picture(browser, width, $"{moment}-{view}-{width}", Array.Find(pictures, one => (one.View, one.Width) == (view, width)).Name);
-            }
+            if (view == "reachability")
+                browser.Until(".matrix");
+            Measure(browser, moment, view, pictures);
+        }
+    }
+
+    private void Measure(Browser browser, string moment, string view, params (string View, int Width, string Name)[] pictures)
+    {
+        foreach (var width in new[] { Phone, Laptop })
+        {
+            browser.Resize(width, dark: false);
+            if (browser.Evaluate(Misfits) is { Length: > 0 } found)
+                _misfits.Add($"{moment}, {view}, {width} pixels:\n{found}");
+            if (WritesPictures)
+                Picture(browser, width, $"{moment}-{view}-{width}", Array.Find(pictures, one => (one.View, one.Width) == (view, width)).Name);
         }
     }
 

@@ -8,7 +8,8 @@ namespace OverlayNet.ClusterTests.Ui;
 /// <summary>The page of <c>overlaynet ui</c>.</summary>
 public sealed class PageTests
 {
-    private const string Markup = "<img src=x onerror=alert(1)><b>bold", Enter = "\uE007";
+    internal const string Markup = "<img src=x onerror=alert(1)><b>bold";
+    private const string Enter = "\uE007";
 
     [Fact]
     public void Each_view_follows_the_cluster_and_actions_change_it()
@@ -62,7 +63,7 @@ public sealed class PageTests
             $"add rule ip wall in ip saddr {web.Clients[0].Address} drop").Succeeded();
         browser.Until("tr:has(.good)", "web2.*healthy");
         browser.Click("#trace");
-        browser.Until(".hop.broken", "web2");
+        browser.Until(".hop.broken", "web2: packet lost here");
         web.Backends[2].Remove();
         browser.Until("tr:has(.bad)", "web3.*gone");
 
