@@ -38,7 +38,8 @@ internal static class SummaryFindings
     {
         _ when entry.Check == DoctorChecks.ServicePath.Id => "run 'overlaynet doctor' on those nodes",
         HealthEntry.Service => $"see 'overlaynet service backends --network {entry.Network} {entry.Name}' and 'overlaynet events " +
-            "--cluster'; then start the servers, or remove the service if it is no longer needed",
+            "--cluster'; then start the servers" +
+            (entry.State == HealthState.Down ? ", or remove the service if it is no longer needed" : ""),
         _ when entry.Check == DoctorChecks.VipSilent.Id =>
             "check the switch ports and VLANs of its nodes, and that VRRP passes between them",
         HealthEntry.Vip when entry.Check == DoctorChecks.VipService.Id =>

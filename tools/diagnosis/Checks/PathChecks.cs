@@ -91,8 +91,9 @@ internal sealed class PathChecks(CheckupInput input)
             $"{verdict.Evidence}{counted}{(underlay ? "" : $"; underlay address {path.Peer.Address} does not answer either")}" +
                 (theirs?.Evidence is { } evidence ? $"; {node}: {evidence}" : ""),
             theirs is not null ? $"on {node}: {theirs.Remedy}" : verdict.RemedyOn(Self) ?? (!underlay
-                ? $"check that {node} is running and reachable at {path.Peer.Address}, and that the route to it is the right one; " +
-                    $"if it is meant to stay off, run 'overlaynet node drain {node}'"
+                ? $"check that {node} is running and reachable at {path.Peer.Address}, and that the route to it is the right one" +
+                    // Only the managers know that no other node reaches it either.
+                    (path.Peer.State == NodeState.Down ? $"; if it is meant to stay off, run 'overlaynet node drain {node}'" : "")
                 : verdict.HasLeftHost || (path.View.Network.Encrypted && verdict.Leg is { HasLeft: true })
                     ? $"check that the route{(verdict.Missing.Count == 0 ? "" : $", the firewall of {node}")} and the network between " +
                         $"the hosts pass UDP port {Text.Number(path.Port)} {open}"

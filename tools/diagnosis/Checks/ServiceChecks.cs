@@ -131,8 +131,10 @@ internal static class ServiceChecks
     {
         var asked = answers.GroupBy(answer => (answer.Attempt.Endpoint.Id, answer.Attempt.Port)).ToList();
         var silent = asked.Where(backend => backend.Any(answer => answer.Outcome is not null)).Select(backend => backend.ToList()).ToList();
-        var share = answers.All(answer => answer.Outcome is not null) ? $"service {service.Name} is down"
-            : $"some connections to service {service.Name} fail";
+        // Only a refusal is the backend's own answer. A timeout may be this node's problem alone.
+        var share = answers.Any(answer => answer.Outcome is null) ? $"some connections to service {service.Name} fail"
+            : answers.All(answer => answer.Outcome == SocketError.ConnectionRefused) ? $"service {service.Name} is down"
+            : $"connections from this node to service {service.Name} fail";
         return [.. SideBySide.Run(silent, Explain, AtOnce).OfType<Diagnosed>()];
 
         Diagnosed? Explain(List<(BackendAttempt Attempt, SocketError? Outcome)> backend)
@@ -156,7 +158,7 @@ internal static class ServiceChecks
                     $"{name} does not answer this node, so connections from here to service {service.Name} fail", verdict.Evidence,
                     remedy ?? "check that the server runs, and that its firewall admits this node if the service has clients here")
                     .WarningIf(verdict.HasLeftHost);
-            var drain = $"until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}'";
+            var drain = isDeaf ? backend[0].Attempt.DrainAdvice : "";
             return verdict is { IsAnswered: true }
                 ? null : (refused ? DoctorChecks.BackendRefused : DoctorChecks.BackendSilent).Diagnose(endpoint.Name,
                 $"{name} {(refused ? "refuses connections on" : "does not answer at")} {address} port {Text.Number(port)}: {share}",
@@ -164,10 +166,10 @@ internal static class ServiceChecks
                     : others!.Count > 0 ? $"the server listens on {string.Join(", ", others)} only"
                     : $"nothing listens on port {Text.Number(port)} in the container",
                 refused && verdict?.Cause is null or { IsBareReason: true }
-                    ? $"make the server in {endpoint.Name} listen on 0.0.0.0 and :: (or on {address}) port {Text.Number(port)}; {drain}" +
-                        (service.Health is not null ? "" : ", or add a health check that does so automatically: " +
+                    ? $"make the server in {endpoint.Name} listen on 0.0.0.0 and :: (or on {address}) port {Text.Number(port)}{drain}" +
+                        (service.Health is not null ? "" : "; a health check takes such backends out of service automatically: " +
                             $"'overlaynet service update --health tcp {service.Name}'")
-                    : $"{remedy ?? "look just after the point where the packet was last seen"}; {drain}");
+                    : remedy ?? "look just after the point where the packet was last seen");
         }
     }
 
@@ -212,4 +214,12 @@ internal static class ServiceChecks
 internal sealed record BackendAttempt(Service Service, Endpoint Endpoint, IPAddress Address, int Port, string? Node = null)
 {
     public (string, string, IPAddress, int) Key => (Service.Id, Endpoint.Id, Address, Port);
+
+    /// <summary>
+    /// The end of a remedy for a server that was seen to serve nobody at this port. Draining affects every node, port and service, so
+    /// it is empty if the container may still serve another port or service.
+    /// </summary>
+    public string DrainAdvice => Service.Ports is [{ Further: 0 }] && Endpoint.FurtherServices.Count == 0
+        ? $"; until then, stop new connections with 'overlaynet endpoint drain {Endpoint.Name}'"
+        : "";
 }

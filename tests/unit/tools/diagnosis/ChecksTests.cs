@@ -255,6 +255,26 @@ public sealed class ChecksTests
         Assert.Contains("some connections", found.Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(SocketError.ConnectionRefused, null, 1, true)]
+    [InlineData(SocketError.ConnectionRefused, null, 2, false)]
+    [InlineData(SocketError.ConnectionRefused, "node2", 1, false)]
+    [InlineData(SocketError.TimedOut, null, 1, false)]
+    [InlineData(SocketError.TimedOut, "node2", 1, false)]
+    public void Draining_is_advised_only_for_a_backend_that_serves_nobody(SocketError outcome, string? node, int ports, bool isAdvised)
+    {
+        var service = Cluster().Services[0] with
+        {
+            Ports = [.. Enumerable.Range(80, ports).Select(port => new ServicePort { Port = port, Target = port })],
+        };
+        var attempt = new BackendAttempt(service, Cluster().Endpoints[1], IPAddress.Parse("10.10.0.3"), 80, node);
+
+        var found = ServiceChecks.Backends(service, [(attempt, outcome)], (_, _) => []).Single().Finding;
+
+        Assert.Equal(isAdvised, found.Remedy!.Contains("drain", StringComparison.Ordinal));
+        Assert.Equal(outcome == SocketError.TimedOut, found.Message.Contains("from this node", StringComparison.Ordinal));
+    }
+
     [Fact]
     public void What_another_finding_explains_is_left_out_and_users_come_first()
     {
