@@ -17,11 +17,21 @@ public static class Severity
 /// <summary>The values of <see cref="Finding.About"/>.</summary>
 public static class Subjects
 {
-    public const string Managers = "managers", VxlanDevice = "vxlan-device";
+    public const string Managers = "managers", VxlanDevice = "vxlan-device", Underlay = "underlay";
+
+    /// <summary>The other node's host does not answer on the underlay either.</summary>
+    public const string HostUnreachable = "host-unreachable";
 
     public static string Node(string name) => $"node/{name}";
 
     public static string Network(string name) => $"network/{name}";
 
     public static string Endpoint(string name) => $"endpoint/{name}";
+
+    public static string Service(string name) => $"service/{name}";
+
+    public static string Vip(string name) => $"vip/{name}";
+
+    /// <summary>Nodes for which the health summary gives the same reason probably have the same fault.</summary>
+    public static string Reason(string reason) => $"reason/{reason}";
 }

@@ -16,6 +16,14 @@ public sealed record Finding
     /// <summary>The <see cref="Subjects"/> by which it is related to other findings, such as <c>node/node2</c>; null: none.</summary>
     public IReadOnlyList<string>? About { get; init; }
 
+    /// <summary>The finding of the same report that names the fault behind this one; null: this one names a fault.</summary>
+    public FindingReference? Cause { get; init; }
+
+    /// <summary>With <c>--all-nodes</c>, the node that found it.</summary>
+    public string? Node { get; init; }
+
+    public FindingReference ToReference() => new(Check, Object, Node);
+
     public bool Is(DoctorCheck check) => Check == check.Id;
 
     public Finding Concerning(params IEnumerable<string> subjects) =>
@@ -25,3 +33,6 @@ public sealed record Finding
 
     public Finding WarningIf(bool condition) => condition ? AsWarning() : this;
 }
+
+/// <summary>Identifies a finding within its report.</summary>
+public sealed record FindingReference(string Check, string Object, string? Node = null);

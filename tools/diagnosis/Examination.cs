@@ -1,10 +1,14 @@
 using OverlayNet.Contracts;
+using OverlayNet.Tools.Diagnosis.Checks;
 using OverlayNet.Tools.Diagnosis.Readings;
 
 namespace OverlayNet.Tools.Diagnosis;
 
-/// <summary>What came of an examination, in the order in which a person wants to read it.</summary>
-internal sealed record Examined(IReadOnlyList<string> Checked, IReadOnlyList<Diagnosed> Found, IReadOnlyList<DoctorStage> Stages);
+/// <summary>What came of an examination.</summary>
+/// <param name="Findings">Each cause, followed by its effects.</param>
+/// <param name="Repairable">The findings that the program itself can repair.</param>
+internal sealed record Examined(IReadOnlyList<string> Checked, IReadOnlyList<Finding> Findings, IReadOnlyList<Diagnosed> Repairable,
+    IReadOnlyList<DoctorStage> Stages);
 
 /// <summary>
 /// Makes all checks of a node side by side. A change that is just being applied is no fault: what a check finds on a node with a
@@ -12,16 +16,13 @@ internal sealed record Examined(IReadOnlyList<string> Checked, IReadOnlyList<Dia
 /// </summary>
 /// <param name="first">The node as it is read now.</param>
 /// <param name="again">Reads it once more; null: it cannot be read any more.</param>
-/// <param name="tell">Is told each finding as soon as it is sure; what users meet comes first.</param>
-internal sealed class Examination(NodeReading first, Func<NodeReading?> again, Action<Diagnosed>? tell = null)
+internal sealed class Examination(NodeReading first, Func<NodeReading?> again)
 {
     /// <summary>A repaired path leaves the health summary after the next probe, heartbeat and update of the summary.</summary>
     private static readonly TimeSpan MaxSummaryLag = TimeSpan.FromSeconds(4);
 
     private readonly object _gate = new();
-    private readonly List<Diagnosed> _found = [], _waiting = [];
-    private readonly HashSet<(string, string)> _told = [];
-    private bool _usersSideIsKnown;
+    private readonly List<Diagnosed> _found = [], _ofDaemon = [];
 
     /// <param name="only">Names of checks; empty: all, and what the daemon finds by itself.</param>
     /// <param name="progress">Is told how many checks of how many are done.</param>
@@ -40,7 +41,6 @@ internal sealed class Examination(NodeReading first, Func<NodeReading?> again, A
                 return (report?.Findings ?? []).Select(finding => new Diagnosed(finding));
             }));
         }
-        _usersSideIsKnown = parts.All(part => part.Name != "services");
         var second = new Lazy<NodeReading?>(() =>
         {
             Thread.Sleep(Attempt.Moment);
@@ -64,11 +64,9 @@ internal sealed class Examination(NodeReading first, Func<NodeReading?> again, A
                 lock (_gate)
                 {
                     stages.AddRange(asked);
-                    // The program's own finding has the better words where the daemon sees the same.
-                    if (part.Name == "own")
-                        _waiting.AddRange(found);
-                    else
-                        Take(part.Name, found);
+                    var list = part.Name == "own" ? _ofDaemon : _found;
+                    var known = list.Select(Key).ToHashSet();
+                    list.AddRange(found.Where(one => !known.Contains(Key(one))));
                     progress?.Invoke(++done, parts.Count);
                 }
                 return true;
@@ -79,43 +77,33 @@ internal sealed class Examination(NodeReading first, Func<NodeReading?> again, A
             if (second.IsValueCreated)
                 second.Value?.Dispose();
         }
-        _found.AddRange(_waiting.Where(diagnosed => _found.All(known => Key(known) != Key(diagnosed))).DistinctBy(Key));
-        var ordered = WithoutRepairedPaths([.. Causes.Order(_found)], started);
-        foreach (var diagnosed in ordered)
-            Tell(diagnosed);
-        return new Examined([.. parts.Where(part => part.Name != "own").Select(part => part.Name).Distinct(), .. own], ordered, stages);
+        // The program's own finding has the better words where the daemon sees the same.
+        var all = _found.Concat(_ofDaemon.ExceptBy(_found.Select(Key), Key)).Select(one => one.Finding)
+            .Select(new RegistrySubjects(first.Node.Snapshot).AddTo).ToList();
+        RemoveRepairedPaths(all, started);
+        return new Examined([.. parts.Where(part => part.Name != "own").Select(part => part.Name).Distinct(), .. own],
+            FindingGroup.Fold(all, first.Node.Name), [.. _found.Where(one => one.Fix is not null)], stages);
     }
 
-    private static (string, string) Key(Diagnosed diagnosed) => (diagnosed.Finding.Check, diagnosed.Finding.Object);
+    private static (string, string) Key(Diagnosed diagnosed) => Key(diagnosed.Finding);
+
+    private static (string, string) Key(Finding finding) => (finding.Check, finding.Object);
 
     /// <summary>The summary may name a path that no probe of this run found broken, because an operator has just repaired it.</summary>
-    private List<Diagnosed> WithoutRepairedPaths(List<Diagnosed> found, long started)
+    private void RemoveRepairedPaths(List<Finding> found, long started)
     {
-        while (found.Exists(IsFromSummary) && TimeProvider.System.GetElapsedTime(started) < MaxSummaryLag)
+        var self = first.Node.Name;
+        while (TimeProvider.System.GetElapsedTime(started) < MaxSummaryLag
+            && FindingGroup.Of(found, self).Any(fault => MayLag(fault.Cause)))
         {
             Thread.Sleep(Attempt.Moment / 2);
-            if (first.Input.Own() is { } report)
-                found.RemoveAll(one => IsFromSummary(one) && !report.Findings.Any(still => (still.Check, still.Object) == Key(one)));
+            if (first.Input.Own() is not { } report)
+                return;
+            var still = report.Findings.Select(Key).ToHashSet();
+            found.RemoveAll(one => MayLag(one) && !still.Contains(Key(one)));
         }
-        return found;
 
-        static bool IsFromSummary(Diagnosed one) => one.Finding.Is(DoctorChecks.ServicePath) || one.Finding.Is(DoctorChecks.VipSilent);
-    }
-
-    private void Take(string part, List<Diagnosed> found)
-    {
-        _found.AddRange(found.Where(diagnosed => _found.All(known => Key(known) != Key(diagnosed))));
-        _usersSideIsKnown |= part == "services";
-        if (!_usersSideIsKnown)
-            return;
-        // What another finding may explain waits for it.
-        foreach (var diagnosed in Causes.Order(_found).Where(diagnosed => !Causes.MayBeExplained(diagnosed.Finding)))
-            Tell(diagnosed);
-    }
-
-    private void Tell(Diagnosed diagnosed)
-    {
-        if (tell is not null && _told.Add(Key(diagnosed)))
-            tell(diagnosed);
+        bool MayLag(Finding finding) =>
+            finding.Is(DoctorChecks.ServicePath) || finding.Is(DoctorChecks.VipSilent) || new Observation(finding, self).IsCutOffNode;
     }
 }

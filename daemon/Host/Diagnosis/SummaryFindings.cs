@@ -24,7 +24,14 @@ internal static class SummaryFindings
             Evidence = $"{(entry.Network is null ? "" : $"on network {entry.Network}, ")}since {entry.Since:u}" +
                 (summary.Stale ? $"; the health summary is stale, because {summary.StaleReason}" : ""),
             Remedy = RemedyOf(entry),
-            About = entry.Kind == HealthEntry.Node ? [Subjects.Node(entry.Name)] : null,
+            About = entry.Kind switch
+            {
+                HealthEntry.Node => [Subjects.Node(entry.Name), Subjects.Reason(entry.Reason)],
+                HealthEntry.Manager => [Subjects.Node(entry.Name), Subjects.Managers],
+                HealthEntry.Service => [Subjects.Service(entry.Name)],
+                HealthEntry.Vip => [Subjects.Vip(entry.Name)],
+                _ => null,
+            },
         };
 
     private static TimeSpan DelayOf(HealthEntry entry) => entry switch
@@ -42,6 +49,8 @@ internal static class SummaryFindings
             (entry.State == HealthState.Down ? ", or remove the service if it is no longer needed" : ""),
         _ when entry.Check == DoctorChecks.VipSilent.Id =>
             "check the switch ports and VLANs of its nodes, and that VRRP passes between them",
+        _ when entry.Check == DoctorChecks.VipUnreachable.Id || entry.Check == DoctorChecks.VipTwoOwners.Id =>
+            $"run 'overlaynet doctor' on the node that holds {entry.Name}",
         HealthEntry.Vip when entry.Check == DoctorChecks.VipService.Id =>
             $"repair that service, or forward to another service or port with 'overlaynet vip update {entry.Name}'",
         HealthEntry.Vip => $"run 'overlaynet vip explain {entry.Name}' on each of its nodes, and fix the cause that it names",

@@ -56,7 +56,7 @@ internal static class BundleCommand
         var snapshot = node is null ? null : new RedactedSnapshot(node.Snapshot);
         using var bundle = new SupportBundle(path, $"overlaynet-{node?.Name ?? Environment.MachineName}", now, snapshot?.Credentials ?? []);
         bundle.Add("written.txt", $"{now:O} on {Environment.MachineName}\n{Environment.OSVersion}\n");
-        var report = await DoctorCommand.ExamineAsync(shell, parsed, node?.State ?? state, fix: false, [], null, null, cancellation);
+        var report = await DoctorCommand.ExamineAsync(shell, parsed, node?.State ?? state, fix: false, [], null, cancellation);
         bundle.Add("doctor.json", JsonSerializer.Serialize(report, OverlayNetJson.Default.DoctorReport));
         var status = node?.Status ?? KernelAndDisk.Look(node?.State ?? state).ToStatus(node?.Why ?? "the daemon does not answer");
         bundle.Add("status.json", JsonSerializer.Serialize(status, OverlayNetJson.Default.StatusReport));

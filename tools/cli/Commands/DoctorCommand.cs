@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
@@ -30,7 +29,10 @@ internal static class DoctorCommand
         {
             Description = "Repair the problems that are safe to fix automatically, and list the repairs.",
         };
-        var verbose = new Option<bool>("--verbose", "-v") { Description = "Also print each stage of DNS resolution with its latency." };
+        var verbose = new Option<bool>("--verbose", "-v")
+        {
+            Description = "Also print every effect of a fault in full, and each stage of DNS resolution with its latency.",
+        };
         var only = Inputs.Texts("--only",
             $"Run only this group of checks ({string.Join(", ", Checkup.Names)}). Default: all checks.", "CHECK");
         only.CompletionSources.Add(Checkup.Names.ToArray());
@@ -58,23 +60,15 @@ internal static class DoctorCommand
             var json = shell.WantsJson(parsed);
             var repairs = parsed.GetValue(fix);
             using var progress = new ProgressLine(json || Console.IsErrorRedirected ? null : parsed.InvocationConfiguration.Error);
-            var told = 0;
-            void Tell(Finding finding)
-            {
-                told++;
-                progress.Dispose();
-                FindingsView.Write(output, [finding]);
-                output.Flush();
-            }
             var report = parsed.GetValue(quick)
                 ? await QuickAsync(shell, parsed, parsed.GetValue(state)!, cancellation)
                 : await ExamineAsync(shell, parsed, parsed.GetValue(state)!, repairs, parsed.GetValue(only) ?? [],
-                    json || repairs ? null : Tell, (done, all) => progress.Show(done, all, "of the checks"), cancellation);
+                    (done, all) => progress.Show(done, all, "of the checks"), cancellation);
             progress.Dispose();
             if (json)
                 Shell.WriteJson(output, JsonSerializer.SerializeToUtf8Bytes(report, OverlayNetJson.Default.DoctorReport));
             else
-                Write(output, report, told == 0 ? report.Findings : [], parsed.GetValue(verbose));
+                DoctorView.Write(output, report, parsed.GetValue(verbose));
             return report.Findings.Any(finding => finding.Severity == Severity.Error) ? ExitCodes.Failed : ExitCodes.Ok;
         });
         return command;
@@ -82,9 +76,8 @@ internal static class DoctorCommand
 
     /// <summary>Also for <c>overlaynet bundle</c>.</summary>
     /// <param name="only">Names of checks; empty: all.</param>
-    /// <param name="tell">Is told each finding as soon as it is sure.</param>
     public static async Task<DoctorReport> ExamineAsync(
-        Shell shell, ParseResult parsed, string state, bool fix, IReadOnlyCollection<string> only, Action<Finding>? tell,
+        Shell shell, ParseResult parsed, string state, bool fix, IReadOnlyCollection<string> only,
         Action<int, int>? progress, CancellationToken cancellation)
     {
         NodeReading? Again() => ReadAsync(shell, parsed, state, cancellation).GetAwaiter().GetResult();
@@ -100,11 +93,11 @@ internal static class DoctorCommand
                 Checked = ["capabilities"],
                 Findings = [.. missing.Concat(DaemonChecks.Condition(first.Node)).Select(found => found.Finding)],
             };
-        var examined = new Examination(first, Again, tell is null ? null : found => tell(found.Finding)).Run(only, progress);
+        var examined = new Examination(first, Again).Run(only, progress);
         var done = new List<string>();
-        if (fix && examined.Found.Count > 0)
+        if (fix && examined.Findings.Count > 0)
         {
-            done = await FixAsync(shell, parsed, first.IsRunning, examined.Found, cancellation);
+            done = await FixAsync(shell, parsed, first.IsRunning, examined, cancellation);
             await Task.Delay(RepairTime, cancellation);
             using var after = Again();
             examined = after is null ? examined : new Examination(after, Again).Run(only);
@@ -113,7 +106,7 @@ internal static class DoctorCommand
         {
             Node = first.Node.Name,
             Checked = examined.Checked,
-            Findings = [.. examined.Found.Select(found => found.Finding)],
+            Findings = examined.Findings,
             Stages = examined.Stages,
             Fixed = done,
         };
@@ -143,11 +136,11 @@ internal static class DoctorCommand
         }
     }
 
-    private static async Task<List<string>> FixAsync(Shell shell, ParseResult parsed, bool isRunning, IReadOnlyList<Diagnosed> all,
+    private static async Task<List<string>> FixAsync(Shell shell, ParseResult parsed, bool isRunning, Examined examined,
         CancellationToken cancellation)
     {
         var done = new List<string>();
-        foreach (var (finding, repair) in all.Where(found => found.Fix is not null).Select(found => (found.Finding, found.Fix!)))
+        foreach (var (finding, repair) in examined.Repairable.Select(found => (found.Finding, found.Fix!)))
         {
             try
             {
@@ -159,7 +152,8 @@ internal static class DoctorCommand
                 done.Add($"{finding.Check} {finding.Object}: repair failed: {e.Message}");
             }
         }
-        if (isRunning && all.Any(found => found.Fix is null && DoctorChecks.Of(found.Finding) is { IsRepairedByResync: true }))
+        var rest = examined.Findings.ExceptBy(examined.Repairable.Select(found => found.Finding.ToReference()), one => one.ToReference());
+        if (isRunning && rest.Any(finding => DoctorChecks.Of(finding) is { IsRepairedByResync: true }))
         {
             using var api = shell.Connect(parsed);
             await api.SendAsync(DaemonApi.Resync, cancellation);
@@ -174,30 +168,13 @@ internal static class DoctorCommand
         using var api = shell.Connect(parsed);
         try
         {
-            return await api.CallAsync(DaemonApi.Doctor, cancellation);
+            var report = await api.CallAsync(DaemonApi.Doctor, cancellation);
+            return report with { Findings = FindingGroup.Fold(report.Findings, report.Node) };
         }
         catch (DaemonUnreachable failure)
         {
             return KernelAndDisk.Look(state).ToDoctor(failure.Message);
         }
-    }
-
-    /// <param name="untold">Findings that have not been printed yet.</param>
-    private static void Write(TextWriter output, DoctorReport report, IReadOnlyList<Finding> untold, bool verbose)
-    {
-        foreach (var line in report.Fixed)
-            output.WriteLine($"fixed: {line}");
-        FindingsView.Write(output, untold);
-        if (verbose && report.Stages.Count > 0)
-        {
-            var table = new Table("STAGE", "MS", "ANSWER");
-            foreach (var stage in report.Stages)
-                table.Add(stage.Name, string.Create(CultureInfo.InvariantCulture, $"{stage.Milliseconds:0.0}"),
-                    stage.Ok ? stage.Detail : $"FAILED: {stage.Detail}");
-            table.Write(output);
-        }
-        output.WriteLine(
-            $"node {report.Node}: {Text.Count(report.Checked.Count, "check")}, {FindingsView.Totals(report.Findings)}");
     }
 
     private static Task<NodeReading?> ReadAsync(Shell shell, ParseResult parsed, string state, CancellationToken cancellation) =>

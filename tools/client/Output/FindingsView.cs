@@ -8,13 +8,16 @@ internal static class FindingsView
     public static void Write(TextWriter output, IEnumerable<Finding> findings)
     {
         foreach (var finding in findings)
-        {
-            output.WriteLine($"{finding.Severity}: {finding.Check} {finding.Object}: {finding.Message}");
-            if (finding.Evidence is { Length: > 0 } evidence)
-                output.WriteLine($"  evidence: {evidence}");
-            if (finding.Remedy is { Length: > 0 } remedy)
-                output.WriteLine($"  remedy: {remedy}");
-        }
+            Write(output, finding, finding.Severity);
+    }
+
+    public static void Write(TextWriter output, Finding finding, string label, string indent = "")
+    {
+        output.WriteLine($"{indent}{label}: {finding.Check} {finding.Object}: {finding.Message}");
+        if (finding.Evidence is { Length: > 0 } evidence)
+            output.WriteLine($"{indent}  evidence: {evidence}");
+        if (finding.Remedy is { Length: > 0 } remedy)
+            output.WriteLine($"{indent}  remedy: {remedy}");
     }
 
     public static string Totals(IReadOnlyCollection<Finding> findings) =>

@@ -23,8 +23,9 @@ internal static class FailingBackendChecks
             where check?.Kind is CheckKind.Http or CheckKind.Https or CheckKind.Grpc or CheckKind.Tcp
             select (View: view, Backends: backends, Backend: backend, Check: check!);
         return [.. SideBySide.Run([.. failing.Take(MaxBackends)],
-            one => Examine(input, one.View, one.Backends.Service, one.Backend, one.Check)?.WarningIf(!one.Backends.InPanic))
-                .OfType<Diagnosed>()];
+            one => Examine(input, one.View, one.Backends.Service, one.Backend, one.Check)?.WarningIf(!one.Backends.InPanic)
+                .Concerning(BackendAttempt.SubjectsOf(one.Backends.Service, one.Backend.Endpoint, one.Backend.NodeName)))
+            .OfType<Diagnosed>()];
     }
 
     private static Diagnosed? Examine(CheckupInput input, NetworkView view, Service service, Backend backend, HealthCheck check)

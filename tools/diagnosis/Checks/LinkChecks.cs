@@ -18,10 +18,11 @@ internal static class LinkChecks
             yield break;
         if (host.Having(self.HostAddress) is not { } link)
             yield return DoctorChecks.HostUnderlay.Diagnose(self.HostAddress.ToString(), LostAddress.Message, null,
-                LostAddress.Remedy(self.Name, self.Role, node.Snapshot.Nodes.Count(one => one.Role == NodeRole.Manager)));
+                LostAddress.Remedy(self.Name, self.Role, node.Snapshot.Nodes.Count(one => one.Role == NodeRole.Manager)))
+                .Concerning(Subjects.Underlay);
         else if (!link.IsUp)
             yield return DoctorChecks.LinkDown.Diagnose(link.Name, $"the underlay interface {link.Name} is down", null,
-                $"ip link set {link.Name} up");
+                $"ip link set {link.Name} up").Concerning(Subjects.Underlay);
     }
 
     public static IEnumerable<Diagnosed> Network(NetworkView network)

@@ -18,6 +18,9 @@ internal sealed class PathChecks(CheckupInput input)
     // Networks share the tunnel to a node, so one fault there is followed once.
     private readonly ConcurrentDictionary<(string NodeId, bool Encrypted), (OverlayPath Path, Lazy<ProbeVerdict> Verdict)> _followed = [];
 
+    // The nodes that were seen to drop a probe themselves.
+    private readonly ConcurrentDictionary<string, bool> _droppedBy = [];
+
     private string Self => input.Node.Name;
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
@@ -25,8 +28,10 @@ internal sealed class PathChecks(CheckupInput input)
         var paths = OverlayPath.All(input).ToList();
         var measured = paths.DistinctBy(path => path.Tunnel).Shuffle().Take(MaxLossMeasurements).ToHashSet();
         var checks = new PathChecks(input);
-        var found = SideBySide.Run(paths, path => checks.Test(path, measured.Contains(path))).OfType<Diagnosed>();
-        return [.. found.DistinctBy(one => (one.Finding.Check, one.Finding.Object)), .. checks.OwnRules()];
+        var found = SideBySide.Run(paths, path => checks.Test(path, measured.Contains(path))).OfType<Diagnosed>()
+            .DistinctBy(one => (one.Finding.Check, one.Finding.Object)).GroupBy(one => one.Finding.Check);
+        List<string> peers = [.. paths.Select(path => path.Peer.Name).Distinct()];
+        return [.. found.SelectMany(alike => checks.BlameSelfIfAllFail([.. alike], peers)), .. checks.OwnRules()];
     }
 
     /// <summary>Which direction is lost, by what both nodes counted.</summary>
@@ -87,7 +92,8 @@ internal sealed class PathChecks(CheckupInput input)
             ? input.Theirs(node)?.FirstOrDefault(finding => Causes.StopsOverlay(finding, Self))
             : null;
         return Check.Diagnose(path.Name,
-            $"{path.To} on node {node} does not answer through VXLAN{lost}{(theirs is null ? "" : $"; on {node}: {theirs.Message}")}",
+            $"{path.To} on node {node} does not answer through VXLAN{lost}{(underlay ? "" : ", and its host does not answer either")}" +
+                (theirs is null ? "" : $"; on {node}: {theirs.Message}"),
             $"{verdict.Evidence}{counted}{(underlay ? "" : $"; underlay address {path.Peer.Address} does not answer either")}" +
                 (theirs?.Evidence is { } evidence ? $"; {node}: {evidence}" : ""),
             theirs is not null ? $"on {node}: {theirs.Remedy}" : verdict.RemedyOn(Self) ?? (!underlay
@@ -98,7 +104,7 @@ internal sealed class PathChecks(CheckupInput input)
                     ? $"check that the route{(verdict.Missing.Count == 0 ? "" : $", the firewall of {node}")} and the network between " +
                         $"the hosts pass UDP port {Text.Number(path.Port)} {open}"
                     : $"run 'overlaynet doctor' on {node} too, and look just after the point where the packet was last seen"))
-            .Concerning(Subjects.Node(path.Peer.Name));
+            .Concerning(About(path, verdict, underlay));
     }
 
     private Diagnosed Lossy(OverlayPath path, int lost)
@@ -111,7 +117,7 @@ internal sealed class PathChecks(CheckupInput input)
                 : string.Join("; ", verdict.Missing.DefaultIfEmpty("neither node was seen to drop a probe"))),
             verdict.RemedyOn(Self)
                 ?? "check the counters of both hosts ('ip -s link', 'tc -s qdisc') and the links and switches between them")
-            .Concerning(Subjects.Node(path.Peer.Name))
+            .Concerning(About(path, verdict))
             .WarningIf(lost < sent / 10);
     }
 
@@ -126,7 +132,7 @@ internal sealed class PathChecks(CheckupInput input)
                     ? $"raise the underlay MTU of {path.Peer.Name}, which is {Text.Number(mtu)}, " +
                         "or re-create the network with a smaller --mtu"
                 : "re-create the network with a smaller --mtu, or raise the MTU of the switches and routers between the nodes")
-            .Concerning(Subjects.Node(path.Peer.Name));
+            .Concerning(About(path, verdict));
     }
 
     private Diagnosed? NoTcp(OverlayPath path)
@@ -140,8 +146,26 @@ internal sealed class PathChecks(CheckupInput input)
             verdict.Cause is { IsBareReason: false } ? verdict.RemedyOn(Self)!
                 : $"ip netns exec {path.View.Netns} ethtool -K {ObjectNames.Tunnel} tx off (rules out faulty checksum offload; " +
                     "do the same on the underlay interface, and on both nodes)")
-            .Concerning(Subjects.Node(path.Peer.Name));
+            .Concerning(About(path, verdict));
     }
+
+    private List<string> About(OverlayPath path, ProbeVerdict verdict, bool hostAnswers = true)
+    {
+        if (verdict is { Cause: not null, Leg: { } leg })
+            _droppedBy[leg.Node] = true;
+        List<string> subjects = [Subjects.Node(path.Peer.Name)];
+        if (!hostAnswers)
+            subjects.Add(Subjects.HostUnreachable);
+        if (!hostAnswers && path.Peer.Role == NodeRole.Manager)
+            subjects.Add(Subjects.Managers);
+        return subjects;
+    }
+
+    /// <summary>Paths to all other nodes that fail in the same way are one fault, unless one of those nodes is a cause.</summary>
+    private IEnumerable<Diagnosed> BlameSelfIfAllFail(List<Diagnosed> alike, List<string> peers) => peers.Count > 1
+        && peers.TrueForAll(peer => !_droppedBy.ContainsKey(peer) && alike.Exists(one => one.Finding.About!.Contains(Subjects.Node(peer))))
+            ? alike.Select(one => one.Concerning(one.Finding.About!.Append(Subjects.Node(Self))))
+            : alike;
 
     private ProbeVerdict FollowOnce(OverlayPath path)
     {

@@ -69,7 +69,8 @@ internal static class PublishedChecks
                 ? $"run 'overlaynet status' on {nodes} to see whether the port could be published"
                 : verdict.RemedyOn(input.Node.Name)
                     ?? $"fix any broken path to the backends first; then run 'overlaynet doctor' on {nodes}")
-            .WarningIf(verdict.IsSkipped || (service.AllowFrom is not null && verdict.Cause is not { IsRule: true }));
+            .WarningIf(verdict.IsSkipped || (service.AllowFrom is not null && verdict.Cause is not { IsRule: true }))
+            .Concerning(results.Select(result => Subjects.Node(result.Port.Node.Name)).Append(Subjects.Service(service.Name)));
     }
 
     /// <summary>An address of the other IP version on the node's underlay interface, if it has one.</summary>

@@ -61,5 +61,5 @@ internal static class ServerChecks
         DoctorChecks.BackendStuck.Diagnose(backend.Endpoint.Name,
             $"{backend.Endpoint.Name}{(backend.Node is null ? "" : $" on {backend.Node}")} listens on port {Text.Number(backend.Port)} " +
             $"but does not accept connections, so some connections to service {backend.Service.Name} hang", evidence,
-            remedy + backend.DrainAdvice);
+            remedy + backend.DrainAdvice).Concerning(backend.About);
 }

@@ -135,7 +135,7 @@ internal static class ServiceChecks
         var share = answers.Any(answer => answer.Outcome is null) ? $"some connections to service {service.Name} fail"
             : answers.All(answer => answer.Outcome == SocketError.ConnectionRefused) ? $"service {service.Name} is down"
             : $"connections from this node to service {service.Name} fail";
-        return [.. SideBySide.Run(silent, Explain, AtOnce).OfType<Diagnosed>()];
+        return [.. SideBySide.Run(silent, backend => Explain(backend)?.Concerning(backend[0].Attempt.About), AtOnce).OfType<Diagnosed>()];
 
         Diagnosed? Explain(List<(BackendAttempt Attempt, SocketError? Outcome)> backend)
         {
@@ -215,6 +215,8 @@ internal sealed record BackendAttempt(Service Service, Endpoint Endpoint, IPAddr
 {
     public (string, string, IPAddress, int) Key => (Service.Id, Endpoint.Id, Address, Port);
 
+    public IEnumerable<string> About => SubjectsOf(Service, Endpoint, Node);
+
     /// <summary>
     /// The end of a remedy for a server that was seen to serve nobody at this port. Draining affects every node, port and service, so
     /// it is empty if the container may still serve another port or service.
@@ -222,4 +224,8 @@ internal sealed record BackendAttempt(Service Service, Endpoint Endpoint, IPAddr
     public string DrainAdvice => Service.Ports is [{ Further: 0 }] && Endpoint.FurtherServices.Count == 0
         ? $"; until then, stop new connections with 'overlaynet endpoint drain {Endpoint.Name}'"
         : "";
+
+    public static IEnumerable<string> SubjectsOf(Service service, Endpoint endpoint, string? node) => node is { Length: > 0 }
+        ? [Subjects.Service(service.Name), Subjects.Endpoint(endpoint.Name), Subjects.Node(node)]
+        : [Subjects.Service(service.Name), Subjects.Endpoint(endpoint.Name)];
 }

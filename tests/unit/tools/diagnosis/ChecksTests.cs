@@ -276,35 +276,6 @@ public sealed class ChecksTests
     }
 
     [Fact]
-    public void What_another_finding_explains_is_left_out_and_users_come_first()
-    {
-        var found = Causes.Order(
-        [
-            DoctorChecks.LinkDown.Diagnose("vx0 of network app", "", null, "").Concerning(Subjects.VxlanDevice),
-                DoctorChecks.LinkDown.Diagnose("client1", "", null, ""),
-            DoctorChecks.VxlanPort.Diagnose("UDP 4789", "", null, ""), DoctorChecks.VxlanPath.Diagnose("app to node2", "", null, ""),
-            DoctorChecks.ServiceBackend.Diagnose("web", "", null, ""), DoctorChecks.ServiceDown.Diagnose("shop", "", null, ""),
-        ]);
-        Assert.Equal(["service.down", "link.down", "vxlan.port", "service.backend"], found.Select(diagnosed => diagnosed.Finding.Check));
-        Assert.Single(Causes.Order([About(DoctorChecks.WithdrawalsPending, Subjects.Endpoint("web1"), Subjects.Endpoint("web2")),
-            About(DoctorChecks.EndpointGhost, Subjects.Endpoint("web2"))]));
-        // A rule about one node does not explain why another one is not reached.
-        var rule = About(DoctorChecks.FirewallVxlan, Subjects.Node("node3"), Subjects.Node("node4"));
-        Assert.Equal(2, Causes.Order([rule, About(DoctorChecks.VxlanPath, Subjects.Node("node2"))]).Count);
-        Assert.Single(Causes.Order([rule, About(DoctorChecks.VxlanPath, Subjects.Node("node3"))]));
-        Assert.Equal((true, false), (Causes.StopsOverlay(rule.Finding, "node3"), Causes.StopsOverlay(rule.Finding, "node2")));
-
-        static Diagnosed About(DoctorCheck check, params string[] subjects) => check.Diagnose("", "", null, "").Concerning(subjects);
-    }
-
-    [Fact]
-    public void A_node_whose_name_is_a_word_of_a_message_is_not_explained_by_that() => Assert.Equal(2, Causes.Order(
-    [
-        DoctorChecks.HostRoute.Diagnose("node2", "this host cannot reach node2", null, "").Concerning(Subjects.Node("node2")),
-        DoctorChecks.NodeSilent.Diagnose("host", "no heartbeat from host", null, "").Concerning(Subjects.Node("host")),
-    ]).Count);
-
-    [Fact]
     public void The_manual_describes_every_check()
     {
         var manual = File.ReadAllText(Path.Combine(Tree.Root, "docs/reference/doctor.md"));
