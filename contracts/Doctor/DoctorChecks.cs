@@ -100,6 +100,7 @@ public static class DoctorChecks
     public static readonly DoctorCheck NodeLag = Warning("node.lag");
     public static readonly DoctorCheck NodeSilent = Error("node.silent");
     public static readonly DoctorCheck OutsideLost = Error("outside.lost");
+    public static readonly DoctorCheck OutsideMtu = Error("outside.mtu");
     public static readonly DoctorCheck OutsideUntested = Warning("outside.untested");
     public static readonly DoctorCheck PeerFailover = Warning("peer.failover");
     public static readonly DoctorCheck PeerMtu = Warning("peer.mtu");

@@ -51,6 +51,7 @@ internal static class Checkup
         new("limits", LimitChecks.Run),
         new("paths", PathChecks.Run, isSure: true) { FirewallProbes = PathChecks.Run },
         new("outside", OutsideChecks.Run, isSure: true) { NeedsDataPlane = true, FirewallProbes = OutsideChecks.Run },
+        new("outside", EgressMtuChecks.Run, isSure: true) { NeedsDataPlane = true },
         new("vips", VipChecks.Run),
         new("vips", VipReachability.Run, isSure: true) { NeedsDataPlane = true },
         new("vips", VipGatewayChecks.Run) { NeedsDataPlane = true },

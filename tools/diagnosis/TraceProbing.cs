@@ -55,6 +55,22 @@ internal sealed class TraceProbing(NodeView node, Investigator investigator, str
         return (fired, faults);
     }
 
+    /// <summary>The probe is small, so it passes where the data of a connection may not.</summary>
+    /// <param name="outside">The destination, or its external backends.</param>
+    public TraceHop? EgressMtu(Endpoint source, Network network, NetworkNamespace client, NamespaceReading host,
+        IReadOnlyList<ProbePacket> outside)
+    {
+        // The gateway also stands in for a destination that does not answer ping.
+        var gateways = from probe in outside
+                       let gateway = host.RouteTo(probe.Destination)?.Gateway
+                       where gateway is { IsIPv6LinkLocal: false } && gateway.AddressFamily == probe.Destination.AddressFamily
+                       select new ProbePacket(ProbeProtocol.Icmp, probe.Source, gateway);
+        var targets = gateways.Concat(outside.Select(probe => probe.Protocol == ProbeProtocol.Tcp ? probe : probe with { Port = 0 }));
+        return EgressMtuChecks.Test(investigator, source, network, client, [.. targets.Distinct()])?.Finding is { } found
+            ? TraceWalk.Fault("mtu", network.Name, found.Message, found.Evidence, found.Remedy!)
+            : null;
+    }
+
     private static SendOutcome OutcomeOf(string outcome) => outcome == Answered ? SendOutcome.Answered : SendOutcome.Failed;
 
     /// <summary>One connection goes to one backend, so each is asked directly.</summary>
@@ -100,7 +116,7 @@ internal sealed class TraceProbing(NodeView node, Investigator investigator, str
                 "check the server's log, and 'overlaynet doctor' for lost packets; if it expects another request, give that with --send");
     }
 
-    private static ProbePacket Direct(TraceDestination destination, Backend backend, ProbePacket probe)
+    public static ProbePacket Direct(TraceDestination destination, Backend backend, ProbePacket probe)
     {
         var protocol = probe.Protocol == ProbeProtocol.Udp ? PortProtocol.Udp : PortProtocol.Tcp;
         var port = destination.Service!.Ports.FirstOrDefault(known => known.Port == probe.Port && known.Protocol == protocol);

@@ -202,9 +202,12 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
             probe = probe with { Source = NamespaceSocket.SourceFor(client, address) ?? source };
         var hostRoutes = new RouteEvidence(ProbeNamespace.HostOf(node), node.Host, host);
         var points = Points(endpoint, network, netns, destination, host);
-        if (destination.Backends.Any(backend => backend.Origin == BackendOrigin.External) || destination is { Service: null, Backends: [] })
+        var egress = EgressProbes(destination, probe);
+        if (egress.Count > 0)
             points.AddRange(EgressPoints(network, host, probe));
         var (fired, faults) = probing?.Run(endpoint, client, destination, probe, points) ?? (null, []);
+        if (fired?.Outcome == "answered" && probing!.EgressMtu(endpoint, network, client, host, egress) is { } blackHole)
+            faults.Add(blackHole);
         // eBPF replaces a service VIP before the route is looked up.
         if (route.Route is not null || fired?.Outcome != "answered")
             hops.Add(TraceWalk.Route(endpoint.Name, inside, address, route,
@@ -236,6 +239,12 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
             Probe = fired,
         };
     }
+
+    /// <summary>The probe to each address outside the cluster that the destination stands for.</summary>
+    private static List<ProbePacket> EgressProbes(TraceDestination destination, ProbePacket probe) => destination.Service is null
+        ? destination.Backends.All(backend => backend.Origin == BackendOrigin.External) ? [probe] : []
+        : [.. destination.Backends.Where(backend => backend.Origin == BackendOrigin.External && destination.AddressOf(backend) is not null)
+            .Take(ServiceChecks.AtOnce).Select(backend => TraceProbing.Direct(destination, backend, probe))];
 
     /// <summary>The network's link to the host, and the host's uplinks.</summary>
     private IEnumerable<CapturePoint> EgressPoints(Network network, NamespaceReading host, ProbePacket probe)

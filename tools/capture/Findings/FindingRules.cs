@@ -11,7 +11,8 @@ internal sealed class FindingRules(RuleContext context)
     private readonly FindingRule[] _rules =
     [
         new VrrpRule(context), new NeighbourRule(context), new TunnelRule(context), new SizeRule(context), new HandshakeRule(context),
-        new RetransmissionRule(context), new DnsRule(context), new DnsViewRule(context), new DamageRule(context),
+        new RetransmissionRule(context), new BlackHoleRule(context), new DnsRule(context), new DnsViewRule(context),
+        new DamageRule(context),
     ];
 
     public void See(in CapturedPacket captured)

@@ -119,6 +119,7 @@ internal static class Causes
         new([ClientConnect], [VxlanLoss, .. BalancerFaults], Local),
         new([OutsideLost], [HostSysctl, FirewallForward, NatMissing],
             (cause, effect) => cause.Finding.Severity == Severity.Error && Local(cause, effect)),
+        new([OutsideMtu], [OutsideMtu], Local),
         // These are found once for each network, address or container, and one remedy ends them all.
         .. new[] { FirewallForward, FirewallPublished, FirewallVrrp, FirewallDns, DnsSilent, DnsServfail, DnsUpstream, OutsideLost }
             .Concat(BalancerFaults).Select(check => new CauseRule([check], [check],

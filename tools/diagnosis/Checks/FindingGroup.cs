@@ -13,7 +13,7 @@ internal sealed record FindingGroup(Finding Cause, IReadOnlyList<Finding> Effect
     private static readonly string[] ClusterWide =
     [
         "service.", "backend.", "published.", "node.", "manager.", "health.", "peer.", "registry.majority", "registry.lag", "dns.upstream",
-        "clock.skew", "vxlan.path", "vip.unheld", "vip.unreachable", "vip.two-owners", "vrrp.foreign",
+        "clock.skew", "vxlan.path", "outside.mtu", "vip.unheld", "vip.unreachable", "vip.two-owners", "vrrp.foreign",
     ];
 
     public IEnumerable<Finding> All => Effects.Prepend(Cause);

@@ -19,7 +19,7 @@ internal static class OutsideChecks
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
-        var networks = input.Networks.Where(network => network is { Reading: not null, Own: not null, Network.Internal: false }).ToList();
+        var networks = WithEgress(input).ToList();
         if (networks.Count == 0)
             return [];
         var targets = Targets(input).ToList();
@@ -80,7 +80,11 @@ internal static class OutsideChecks
     private static string Blocks(bool isReply) =>
         $"this host's firewall blocks {(isReply ? "replies to " : "")}egress traffic from containers";
 
-    private static IEnumerable<ProbePacket> Targets(CheckupInput input) => input.Host.Routes
+    public static IEnumerable<NetworkView> WithEgress(CheckupInput input) =>
+        input.Networks.Where(network => network is { Reading: not null, Own: not null, Network.Internal: false });
+
+    /// <summary>The host's gateways, then its name servers.</summary>
+    public static IEnumerable<ProbePacket> Targets(CheckupInput input) => input.Host.Routes
         .Where(route => route is { Table: Route.MainTable, Destination.PrefixLength: 0, Gateway.IsIPv6LinkLocal: false })
         .Select(route => new ProbePacket(ProbeProtocol.Icmp, null, route.Gateway!))
         .Concat(input.UpstreamServers.Select(server => new ProbePacket(ProbeProtocol.Udp, null, server.Address, server.Port)))
