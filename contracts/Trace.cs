@@ -5,6 +5,9 @@ namespace OverlayNet.Contracts;
 /// <summary>One step on the way from an endpoint to a name, desired state against kernel state.</summary>
 public sealed record TraceHop
 {
+    /// <summary>The <see cref="Hop"/> of a backend that this node leaves out. It is no fault, because other backends serve.</summary>
+    public const string Avoided = "avoided";
+
     /// <summary>A stable word, such as attachment, resolver, name, target, balancer, route, underlay, endpoint or kernel.</summary>
     public required string Hop { get; init; }
 

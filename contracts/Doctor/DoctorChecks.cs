@@ -8,6 +8,7 @@ public static class DoctorChecks
     public static readonly DoctorCheck AddressDuplicate = Error("address.duplicate");
     public static readonly DoctorCheck AddressMissing = Error("address.missing");
     public static readonly DoctorCheck ApiPath = Error("api.path");
+    public static readonly DoctorCheck BackendAvoided = Warning("backend.avoided");
     public static readonly DoctorCheck BackendFiltered = Warning("backend.filtered");
     public static readonly DoctorCheck BackendRefused = Error("backend.refused");
     public static readonly DoctorCheck BackendSilent = Error("backend.silent");

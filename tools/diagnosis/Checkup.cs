@@ -50,6 +50,7 @@ internal static class Checkup
         new("balancer", BalancerChecks.Run),
         new("limits", LimitChecks.Run),
         new("paths", PathChecks.Run, isSure: true) { FirewallProbes = PathChecks.Run },
+        new("paths", AvoidedBackendChecks.Run, isSure: true) { NeedsDataPlane = true },
         new("outside", OutsideChecks.Run, isSure: true) { NeedsDataPlane = true, FirewallProbes = OutsideChecks.Run },
         new("outside", EgressMtuChecks.Run, isSure: true) { NeedsDataPlane = true },
         new("vips", VipChecks.Run),

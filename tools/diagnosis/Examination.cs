@@ -89,7 +89,7 @@ internal sealed class Examination(NodeReading first, Func<NodeReading?> again)
 
     private static (string, string) Key(Finding finding) => (finding.Check, finding.Object);
 
-    /// <summary>The summary may name a path that no probe of this run found broken, because an operator has just repaired it.</summary>
+    /// <summary>The summary and the reachability table may still name a path that an operator has just repaired.</summary>
     private void RemoveRepairedPaths(List<Finding> found, long started)
     {
         var self = first.Node.Name;
@@ -99,11 +99,14 @@ internal sealed class Examination(NodeReading first, Func<NodeReading?> again)
             Thread.Sleep(Attempt.Moment / 2);
             if (first.Input.Own() is not { } report)
                 return;
-            var still = report.Findings.Select(Key).ToHashSet();
+            var avoided = found.Exists(one => one.Is(DoctorChecks.BackendAvoided))
+                ? AvoidedBackendChecks.Judge(first.Input.LaterStatus(), first.Node.Snapshot)
+                : [];
+            var still = report.Findings.Select(Key).Concat(avoided.Select(Key)).ToHashSet();
             found.RemoveAll(one => MayLag(one) && !still.Contains(Key(one)));
         }
 
-        bool MayLag(Finding finding) =>
-            finding.Is(DoctorChecks.ServicePath) || finding.Is(DoctorChecks.VipSilent) || new Observation(finding, self).IsCutOffNode;
+        bool MayLag(Finding finding) => finding.Is(DoctorChecks.ServicePath) || finding.Is(DoctorChecks.VipSilent)
+            || finding.Is(DoctorChecks.BackendAvoided) || new Observation(finding, self).IsCutOffNode;
     }
 }

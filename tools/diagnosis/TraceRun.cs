@@ -180,7 +180,7 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
         NetworkNamespace client, NamespaceReading inside, NamespaceReading outside, NamespaceReading host, Ruleset? rules)
     {
         var destination = TraceDestination.Of(node.Snapshot, network.Id, address, node.NodeId);
-        var hops = new List<TraceHop> { TraceWalk.Target(destination, port) };
+        var (hops, givenPort) = (new List<TraceHop>(), port);
         if (destination.Service is { } service)
         {
             if (port == 0 && service.Ports.MinBy(one => udp && one.Protocol != PortProtocol.Udp) is { } first)
@@ -188,12 +188,20 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
             var path = node.Status?.BalancerOf(service, network.Name);
             using var around = NamedNamespaces.OpenPinned(netns);
             if (TraceWalk.IsServedElsewhere(destination))
+            {
                 hops.AddRange(service.Peering!.Remotes.Select(remote => TraceWalk.Peer(remote,
                     destination.InPeers.Count(backend => backend.Remote == remote && backend.IsCandidate),
                     node.Status?.Parts.FirstOrDefault(part => part.Name == $"peer {remote.Peer}"))));
+            }
             else
-                hops.Add(TraceWalk.Balancer(destination, BalancerReading.Of(client, around, network, destination, path), path));
+            {
+                var reading = BalancerReading.Of(client, around, network, destination, path);
+                destination = destination.AsRoutedBy(node.Reachability, reading);
+                hops.Add(TraceWalk.Balancer(destination, reading, path));
+            }
         }
+        hops.Insert(0, TraceWalk.Target(destination, givenPort));
+        hops.AddRange(TraceWalk.Reachability(destination, node.Reachability));
         var probe = new ProbePacket(port == 0 ? ProbeProtocol.Icmp : udp ? ProbeProtocol.Udp : ProbeProtocol.Tcp, source, address, port);
         var flow = new FlowTuple(NamespaceSocket.AnyLike(address), address, ProbePatterns.NumberOf(probe), 0, (ushort)port);
         var route = new RouteEvidence(ProbeNamespace.Of(node, new(EndpointId: endpoint.Id))!, client, inside).Lookup(flow);

@@ -101,13 +101,15 @@ internal static class TraceCommand
         }
     }
 
-    /// <summary>Faults first. What is fine is one line, unless every hop is asked for.</summary>
+    /// <summary>Faults first, then avoided backends. What is fine is one line, unless every hop is asked for.</summary>
     private static void Hops(TextWriter output, IReadOnlyList<TraceHop> hops, bool verbose)
     {
-        var fine = hops.Where(hop => hop.Ok).ToList();
-        foreach (var hop in hops.Where(hop => !hop.Ok).Concat(verbose ? fine : []))
+        var (fine, avoided) = (hops.Where(hop => hop is { Ok: true, Hop: not TraceHop.Avoided }).ToList(),
+            hops.Where(hop => hop.Hop == TraceHop.Avoided));
+        foreach (var hop in hops.Where(hop => !hop.Ok).Concat(avoided).Concat(verbose ? fine : []))
         {
-            output.WriteLine($"  {(hop.Ok ? "ok   " : "FAULT")} {hop.Hop,-10} {hop.Object}: {hop.Message}");
+            var label = !hop.Ok ? "FAULT" : hop.Hop == TraceHop.Avoided ? "note " : "ok   ";
+            output.WriteLine($"  {label} {hop.Hop,-10} {hop.Object}: {hop.Message}");
             if (hop.Evidence is { Length: > 0 } evidence)
                 output.WriteLine($"        evidence: {evidence}");
             if (hop.Remedy is { Length: > 0 } remedy)

@@ -14,6 +14,7 @@ internal static class BalancerChecks
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
+        var reachability = input.Node.Reachability;
         foreach (var network in input.Networks)
         {
             var vips = (
@@ -25,40 +26,42 @@ internal static class BalancerChecks
                 select new ServiceVip(service, TraceDestination.Of(input.Node.Snapshot, network.Network.Id, vip, input.Node.NodeId),
                     input.Node.Status?.BalancerOf(service, network.Network.Name))).ToList();
             var clients = network.Local.Where(local => local.Reading is not null).Select(local => local.Endpoint).ToList();
-            var findings = clients.SelectMany(client => InClient(client, network.Network, vips))
-                .Concat(network.Reading is null ? [] : InNetwork(network, vips, clients.Count > 0));
+            var findings = clients.SelectMany(client => InClient(client, network.Network, vips, reachability))
+                .Concat(network.Reading is null ? [] : InNetwork(network, vips, clients.Count > 0, reachability));
             foreach (var finding in findings.OfType<Diagnosed>())
                 yield return finding;
         }
     }
 
-    private static IEnumerable<Diagnosed?> InClient(Endpoint client, Network network, List<ServiceVip> vips)
+    private static IEnumerable<Diagnosed?> InClient(Endpoint client, Network network, List<ServiceVip> vips, NodeReachability reachability)
     {
         using var netns = NamespaceReading.Open(client.Netns);
         foreach (var (service, destination, path) in vips.Where(vip => vip.Path is null || BalancerReading.IsInClients(vip.Path)))
         {
             var reading = BalancerReading.Of(netns, network, destination.Address);
             if (path is not null || reading.Known || service.Balancer == BalancerKind.Nft)
-                yield return JudgeNft($"{service.Name} at {client.Name}", client.Netns, destination, reading);
+                yield return JudgeNft($"{service.Name} at {client.Name}", client.Netns, destination.AsRoutedBy(reachability, reading),
+                    reading);
         }
     }
 
-    private static IEnumerable<Diagnosed?> InNetwork(NetworkView network, List<ServiceVip> vips, bool hasClients)
+    private static IEnumerable<Diagnosed?> InNetwork(NetworkView network, List<ServiceVip> vips, bool hasClients, NodeReachability reachability)
     {
         using var netns = NamedNamespaces.OpenPinned(network.Netns);
         foreach (var (service, destination, path) in vips)
         {
             if (path is not null && BalancerReading.IsIpvs(path))
             {
-                if (TraceWalk.Balancer(destination, BalancerReading.OfIpvs(netns, destination), path) is { Ok: false } hop
+                var reading = BalancerReading.OfIpvs(netns, destination);
+                if (TraceWalk.Balancer(destination.AsRoutedBy(reachability, reading), reading, path) is { Ok: false } hop
                     && destination.Backends.Count > 0)
                     yield return DoctorChecks.BalancerIpvs.Diagnose(service.Name,
                         $"{hop.Message} ({destination.Address} in {network.Netns})", hop.Evidence, Remedy);
             }
             else if (hasClients && (path?.Contains("nft", StringComparison.Ordinal) ?? !BalancerReading.OfIpvs(netns, destination).Known))
             {
-                yield return JudgeNft(service.Name, network.Netns, destination,
-                    BalancerReading.Of(netns, network.Network, destination.Address));
+                var reading = BalancerReading.Of(netns, network.Network, destination.Address);
+                yield return JudgeNft(service.Name, network.Netns, destination.AsRoutedBy(reachability, reading), reading);
             }
         }
     }

@@ -84,6 +84,8 @@ internal static class Causes
         new([BackendSilent], [FdbMissing, FdbWrongVtep, NeighbourMissing, NeighbourWrong, LinkDown, LinkMissing, LinkUnplugged,
             AddressMissing, EndpointGhost, EndpointRoute], SameObject),
         new([BackendSilent], [.. PathBlockers, VxlanPath, VxlanLoss, VxlanChecksum], SamePath),
+        new([BackendAvoided], [.. PathBlockers, .. PathFaults, NodeSilent], SamePath),
+        new([BackendAvoided], [BackendAvoided], SamePath),
         new([DoctorChecks.ServicePath], [FirewallVxlan, FirewallTunnel, VxlanPort, .. PathFaults], Anywhere),
         new([.. ServiceFaults, HealthUnknown], [NodeSilent, VxlanPath], SameNode),
         new(ServiceFaults, BackendFaults, (cause, effect) => cause.Shares(Subjects.Endpoint, effect)),

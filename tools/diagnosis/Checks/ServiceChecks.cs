@@ -181,7 +181,7 @@ internal static class ServiceChecks
         let service = backends.Service
         where networks.Contains(service.NetworkId) && (service.Health is null || !backends.InPanic)
         orderby service.Health is not null
-        from backend in backends.Own.Eligible
+        from backend in backends.Own.Eligible.Except(node.Reachability.Avoided(backends.Own.Eligible))
         where backend.IsPassing
         from port in service.Ports.Where(IsTested).Select(port => backend.PortFor(port.Target)).Distinct()
         from address in backend.Addresses

@@ -37,6 +37,7 @@ internal sealed class NodeView : IDisposable
         (NodeId, Status, Condition, Why, Pid, State, Host) = (nodeId, status, condition, why, pid, state, host);
         Snapshot = snapshot.UsableBy(nodeId);
         Vteps = new Vteps(snapshot.ClusterId, snapshot.Nodes);
+        Reachability = new NodeReachability(status, Snapshot);
         Self = snapshot.Nodes.FirstOrDefault(node => node.Id == nodeId);
     }
 
@@ -48,6 +49,8 @@ internal sealed class NodeView : IDisposable
 
     /// <summary>Null when the daemon does not answer.</summary>
     public StatusReport? Status { get; }
+
+    public NodeReachability Reachability { get; }
 
     public DaemonCondition Condition { get; }
 

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
+using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Diagnosis.Trace;
@@ -41,6 +42,12 @@ internal sealed record TraceDestination(IPAddress Address, Service? Service, IRe
     /// <summary>The service's backends in peer clusters.</summary>
     public IReadOnlyList<Backend> InPeers { get; init; } = [];
 
+    /// <summary>Backends that the registry would use and this node does not, each with the reason.</summary>
+    public IReadOnlyList<(Backend Backend, string Reason)> Avoided { get; init; } = [];
+
+    /// <summary>All of the service's backends in this cluster, whatever their state.</summary>
+    private IReadOnlyList<Backend> Own { get; init; } = [];
+
     /// <param name="nodeId">The client's node, which a service may prefer.</param>
     public static TraceDestination Of(RegistrySnapshot snapshot, string networkId, IPAddress address, string nodeId = "")
     {
@@ -53,11 +60,33 @@ internal sealed record TraceDestination(IPAddress Address, Service? Service, IRe
                     .OrderBy(backend => backend.Name, StringComparer.Ordinal)])
             {
                 InPanic = backends.InPanic,
+                Own = backends.Own.All,
                 InPeers = [.. backends.All.Where(backend => backend.Remote is not null)],
             };
         }
         return new TraceDestination(address, null, [.. snapshot.Endpoints.Where(endpoint => endpoint.NetworkId == networkId)
             .Select(endpoint => new Backend(endpoint)).Where(backend => backend.Addresses.Contains(address))]);
+    }
+
+    /// <summary>The backends that this node uses. Where its own view may differ from the registry, its load balancer decides.</summary>
+    public TraceDestination AsRoutedBy(NodeReachability reachability, BalancerReading reading)
+    {
+        if (!reading.Known)
+            return this;
+        bool IsUsed(Backend backend) => AddressOf(backend) is { } address && reading.Servers.ContainsKey(address);
+        string? Reason(Backend backend) => IsUsed(backend) || AddressOf(backend) is null ? null
+            : reachability.PathTo(backend) is not PathState.Up and var state
+                ? $"the overlay path to {backend.NodeName} {NodeReachability.Describe(state)}"
+            : reachability.FollowsRegistry ? null
+            : "it has ended or fails its health check, which the managers cannot record now";
+        var unused = Backends.Select(backend => (Backend: backend, Reason: Reason(backend))).Where(one => one.Reason is not null).ToList();
+        // A backend that the registry has as failed may have recovered, and a node that prefers its own may have none left.
+        var more = reachability.FollowsRegistry ? [] : Own.Where(IsUsed).ExceptBy(Backends.Select(one => one.Id), one => one.Id);
+        return this with
+        {
+            Backends = [.. Backends.Except(unused.Select(one => one.Backend)), .. more],
+            Avoided = [.. unused.Select(one => (one.Backend, one.Reason!))],
+        };
     }
 
     public IPAddress? AddressOf(Backend backend) =>

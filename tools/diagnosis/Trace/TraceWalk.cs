@@ -153,6 +153,18 @@ internal static class TraceWalk
         return Fine("target", destination.Address.ToString(), "this address is outside the network, so traffic goes through the gateway");
     }
 
+    /// <summary>What this node's reachability table says about the destination.</summary>
+    public static IEnumerable<TraceHop> Reachability(TraceDestination destination, NodeReachability reachability) =>
+    [
+        .. destination.Avoided.Select(avoided =>
+            Fine(TraceHop.Avoided, avoided.Backend.Name, $"this node sends it no new connections, because {avoided.Reason}")),
+        // The probe shows a path that is down, but it is too small to show this.
+        .. destination.Backends.Where(backend => reachability.PathTo(backend) == PathState.SmallPackets).DistinctBy(one => one.NodeName)
+            .Select(backend => Fault("mtu", backend.NodeName,
+                $"the overlay path to {backend.NodeName} {NodeReachability.Describe(PathState.SmallPackets)}, so large transfers hang",
+                "from this node's reachability table", "run 'overlaynet doctor' to find where the large packets are lost")),
+    ];
+
     /// <param name="path">What the daemon says carries the service; null: not known.</param>
     public static TraceHop Balancer(TraceDestination destination, BalancerReading reading, string? path)
     {
