@@ -143,6 +143,9 @@ public sealed record DoctorReport
     public IReadOnlyList<string> Checked { get; set; } = [];
     public IReadOnlyList<Finding> Findings { get; set; } = [];
 
+    /// <summary>With <c>--all-nodes</c>, the nodes that were checked; each other node has a finding <c>doctor.skipped</c>.</summary>
+    public IReadOnlyList<string>? Nodes { get; init; }
+
     /// <summary>Each stage of name resolution.</summary>
     public IReadOnlyList<DoctorStage> Stages { get; set; } = [];
 

@@ -48,6 +48,7 @@ public static class DoctorChecks
     public static readonly DoctorCheck DockerNetwork = Warning("docker.network");
     public static readonly DoctorCheck DockerPlugin = Error("docker.plugin");
     public static readonly DoctorCheck DoctorFailed = Error("doctor.failed");
+    public static readonly DoctorCheck DoctorSkipped = Warning("doctor.skipped");
     public static readonly DoctorCheck EndpointGhost = Error("endpoint.ghost");
     public static readonly DoctorCheck EndpointHosts = Warning("endpoint.hosts");
     public static readonly DoctorCheck EndpointLookup = Error("endpoint.lookup");

@@ -21,6 +21,9 @@ public static class NodeToNodeApi
         "Run the host checks (settings, interfaces, firewall) on this node")
     { Quiet = true };
 
+    public static readonly ApiOperation<NoBody, DoctorReport> FullDoctor = new("GET", "/v1/peer/doctor/full", Access.Read,
+        "Run all checks of 'overlaynet doctor' on this node");
+
     public static readonly ApiOperation<ProbeRequest, ProbeStarted> StartTestPackets = new("POST", "/v1/peer/test-packets", Access.Read,
         "Start to watch a probe packet for another node")
     { Quiet = true, AllowsUnknownFields = true };

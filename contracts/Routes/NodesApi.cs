@@ -41,6 +41,9 @@ public static class NodesApi
     public static readonly ApiOperation<NoBody, DoctorReport> Doctor = new("GET", "/v1/nodes/{ref}/doctor", Access.Local,
         "Run the host checks (settings, interfaces, firewall) on another node");
 
+    public static readonly ApiOperation<NoBody, DoctorReport> FullDoctor = new("GET", "/v1/nodes/{ref}/doctor/full", Access.Local,
+        "Run all checks of 'overlaynet doctor' on another node");
+
     public static readonly ApiOperation<ProbeRequest, ProbeStarted> StartTestPackets =
         new("POST", "/v1/nodes/{ref}/test-packets", Access.Local, "Internal: have another node watch a probe packet")
         { Quiet = true, AllowsUnknownFields = true };

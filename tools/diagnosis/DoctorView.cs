@@ -27,25 +27,40 @@ internal static class DoctorView
         if (verbose && report.Stages.Count > 0)
             Write(output, report.Stages);
         var totals = FindingsView.Totals([.. faults.Select(Heading)]);
-        output.WriteLine($"node {report.Node}: {Text.Count(report.Checked.Count, "check")}, {totals}");
+        var skipped = report.Findings.Where(finding => finding.Is(DoctorChecks.DoctorSkipped)).Select(finding => finding.Object).ToList();
+        output.WriteLine($"{(report.Nodes is { } nodes ? Text.Count(nodes.Count, "node") : $"node {report.Node}")}: " +
+            $"{Text.Count(report.Checked.Count, "check")}, {totals}{(skipped is [] ? "" : $"; not checked: {Names(skipped)}")}");
     }
 
-    private static Finding Heading(FindingGroup fault) => fault.Cause with { Severity = fault.Severity };
+    private static Finding Heading(FindingGroup fault) => Located(fault.Cause) with { Severity = fault.Severity };
+
+    /// <summary>A finding speaks of "this node", and its remedy is meant for that node.</summary>
+    private static Finding Located(Finding finding) => finding.Node is null || finding.Is(DoctorChecks.DoctorSkipped) ? finding
+        : finding with
+        {
+            Message = $"{finding.Message} [found on {finding.Node}]",
+            Remedy = finding.Remedy is { Length: > 0 } remedy && !remedy.StartsWith("on ", StringComparison.Ordinal)
+                ? $"on {finding.Node}: {remedy}"
+                : finding.Remedy,
+        };
 
     private static void Write(TextWriter output, FindingGroup fault, bool verbose)
     {
         FindingsView.Write(output, [Heading(fault)]);
+        if (fault.Effects.Select(effect => effect.Node).OfType<string>().Where(node => node != fault.Cause.Node).Distinct()
+            .Order(StringComparer.Ordinal).ToList() is [_, ..] observers)
+            output.WriteLine($"  also seen from: {Names(observers)}");
         if (verbose)
         {
             foreach (var effect in fault.Effects)
-                FindingsView.Write(output, effect, "effect", indent: "  ");
+                FindingsView.Write(output, Located(effect), "effect", indent: "  ");
             return;
         }
         var kinds = fault.Effects.Where(effect => (effect.Check, effect.Object) != (fault.Cause.Check, fault.Cause.Object))
             .DistinctBy(effect => (effect.Check, effect.Object)).GroupBy(effect => effect.Check).ToList();
         foreach (var kind in kinds.Take(MaxEffectLines))
         {
-            var (first, others) = (kind.First(), kind.Skip(1).Select(effect => effect.Object).ToList());
+            var (first, others) = (Located(kind.First()), kind.Skip(1).Select(effect => effect.Object).ToList());
             output.WriteLine($"  effect: {first.Check} {first.Object}: {first.Message}{(others is [] ? "" : $" (also {Names(others)})")}");
         }
         if (kinds.Count > MaxEffectLines)

@@ -6,8 +6,8 @@ using OverlayNet.Kernel;
 namespace OverlayNet.Daemon.RemoteDiagnosis;
 
 /// <summary>
-/// What <c>overlaynet doctor</c> finds in this host's settings and packet filter, for another node that cannot reach this one:
-/// it then names the rule, and need not send a person here.
+/// Runs <c>overlaynet doctor</c> for another node: all checks, or those of this host's settings and packet filter. With the latter, a
+/// node that cannot reach this one names the rule, and need not send a person here.
 /// </summary>
 /// <param name="socket">The daemon's own, by which the program knows this node's objects.</param>
 /// <param name="state">The daemon's state directory.</param>
@@ -17,31 +17,27 @@ internal sealed class HostExamination(string socket, string state, TimeProvider 
     private static readonly TimeSpan Fresh = TimeSpan.FromSeconds(2), Timeout = TimeSpan.FromMinutes(1);
     internal static readonly string[] Checks = ["host", "settings", "routes", "firewall", "links"];
     private readonly Lock _gate = new();
-    private Task<DoctorReport>? _last;
-    private long _at;
+    private readonly Dictionary<bool, (Task<DoctorReport> Report, long At)> _last = [];
 
     /// <summary>Several nodes that ask at once, and ask again, cost one run.</summary>
     /// <exception cref="RegistryException">409: the program cannot be run.</exception>
-    public Task<DoctorReport> ReportAsync()
+    public Task<DoctorReport> ReportAsync(bool isFull = false)
     {
         lock (_gate)
         {
-            if (_last is null || (_last.IsCompleted && time.GetElapsedTime(_at) > Fresh))
-            {
-                _at = time.GetTimestamp();
-                _last = RunAsync();
-            }
-            return _last;
+            if (!_last.TryGetValue(isFull, out var last) || (last.Report.IsCompleted && time.GetElapsedTime(last.At) > Fresh))
+                _last[isFull] = last = (RunAsync(isFull ? [] : Checks), time.GetTimestamp());
+            return last.Report;
         }
     }
 
-    private async Task<DoctorReport> RunAsync()
+    private async Task<DoctorReport> RunAsync(string[] only)
     {
         var program = Path.Combine(AppContext.BaseDirectory, "overlaynet");
         try
         {
             var result = await Launcher.RunAsync(Tool.Own(program),
-                ["--socket", socket, "doctor", "--json", "--state", state, .. Checks.SelectMany(check => (string[])["--only", check])],
+                ["--socket", socket, "doctor", "--json", "--state", state, .. only.SelectMany(check => (string[])["--only", check])],
                 Timeout);
             return JsonSerializer.Deserialize(result.Output, OverlayNetJson.Default.DoctorReport)
                 ?? throw Refuse.Conflict("no-report", "node", null, "'overlaynet doctor' produced no report on the node",

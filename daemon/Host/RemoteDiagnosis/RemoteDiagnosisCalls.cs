@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Cryptography;
 using System.Text.Json;
 using OverlayNet.Contracts;
@@ -15,7 +16,7 @@ namespace OverlayNet.Daemon.RemoteDiagnosis;
 /// <summary>The local routes that ask another node: what <see cref="RemoteDiagnosisRoutes"/> answers, to whoever may use this node's socket.</summary>
 internal static class RemoteDiagnosisCalls
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5), FullDoctorTimeout = TimeSpan.FromSeconds(50);
 
     public static IReadOnlyList<ApiRoute> For(ILocalNode daemon) =>
     [
@@ -40,6 +41,12 @@ internal static class RemoteDiagnosisCalls
                 return await AskAsync(node, () => ProbeAsync(daemon, node, network, (int)family, limit.Token), call.Aborted);
             }),
         NodesApi.Doctor.Answer(call => RelayAsync(daemon, call, NodeToNodeApi.Doctor)),
+        NodesApi.FullDoctor.Answer(async call =>
+        {
+            // A dead or frozen daemon must not use up the long timeout.
+            await RelayAsync(daemon, call, NodeToNodeApi.Clock);
+            return await RelayAsync(daemon, call, NodeToNodeApi.FullDoctor, timeout: FullDoctorTimeout);
+        }),
         NodesApi.StartTestPackets.Answer((call, request) =>
             RelayAsync(daemon, call, NodeToNodeApi.StartTestPackets, JsonBody.Of(request, NodeToNodeApi.StartTestPackets.Request!))),
         NodesApi.FinishTestPackets.Answer(call => RelayAsync(daemon, call, NodeToNodeApi.FinishTestPackets.For(call.Route("id")))),
@@ -48,10 +55,10 @@ internal static class RemoteDiagnosisCalls
 
     /// <summary>Passes a request on to the node that it names.</summary>
     private static async Task<TAnswer> RelayAsync<TBody, TAnswer>(ILocalNode daemon, ApiCall call, ApiOperation<TBody, TAnswer> operation,
-        HttpContent? body = null)
+        HttpContent? body = null, TimeSpan? timeout = null)
     {
         var node = Other(daemon, call);
-        using var limit = call.Aborted.WithTimeout(Timeout);
+        using var limit = call.Aborted.WithTimeout(timeout ?? Timeout);
         return await AskAsync(node, () => SendAsync(daemon, node, operation, body, limit.Token), call.Aborted);
     }
 
@@ -143,6 +150,9 @@ internal static class RemoteDiagnosisCalls
     {
         if (await ErrorBody.ReadAsync(response, cancel) is { } error)
             return new RegistryException((int)response.StatusCode, error);
+        if (response.StatusCode == HttpStatusCode.NotFound)
+            return Refuse.Conflict("node-refuses", "node", node.Name, "the node runs an earlier release, which does not know this request",
+                $"run the command on {node.Name} itself, or upgrade that node");
         return Refuse.Conflict("node-refuses", "node", node.Name, $"the node's daemon answered with HTTP status {(int)response.StatusCode}",
             "check with 'overlaynet node ls' whether that node runs an older release");
     }

@@ -24,6 +24,7 @@ internal static class RemoteDiagnosisRoutes
             NodeToNodeApi.FinishPathProbe.Answer(
                 async call => new PathProbeSeen { Arrived = await paths.EndAsync(call.Route("id"), call.Aborted) }),
             NodeToNodeApi.Doctor.Answer(call => host.ReportAsync().WaitAsync(call.Aborted)),
+            NodeToNodeApi.FullDoctor.Answer(call => host.ReportAsync(isFull: true).WaitAsync(call.Aborted)),
             NodeToNodeApi.StartTestPackets.Answer((call, request) =>
             {
                 var snapshot = local.Follower.Current;

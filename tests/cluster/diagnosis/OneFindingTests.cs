@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using OverlayNet.TestHarness;
 
@@ -24,6 +25,24 @@ public sealed class OneFindingTests(GalleryCluster world)
     public void A_dead_host_is_one_finding() => Fault.During(world,
         f => f.Do(world.Cluster.Lan, "ip link set n3 down", "ip link set n3 up"),
         () => AssertOneFault(1, "error: node.silent node3.*effect: vxlan.path app to node3"));
+
+    [Fact]
+    public void All_nodes_of_a_healthy_cluster_are_checked_from_a_worker()
+    {
+        var result = GalleryCluster.Doctor(world.Cluster.Nodes[1], "--all-nodes").Succeeded();
+
+        Assert.True(GalleryCluster.Findings(result).Count == 0, result.ToString());
+        Assert.Equal(["node2", "node1", "node3"], JsonNode.Parse(result.Output)!["nodes"]!.AsArray().Select(name => (string)name!));
+    }
+
+    [Fact]
+    public void A_fault_that_all_nodes_see_is_one_finding() =>
+        Fault.During(world, f => f.Rule(f.Node(3).Netns, "input", "udp dport 4789 drop"), () => AssertOneFault(1,
+            "error: firewall.vxlan .*found on node3.*remedy: on node3: nft delete.*also seen from: node1, node2.*\n3 nodes: ", "--all-nodes"));
+
+    [Fact]
+    public void A_node_whose_daemon_is_stopped_is_one_finding_and_is_named_as_not_checked() => Fault.During(world, f => f.Freeze(3),
+        () => AssertOneFault(1, "error: node.silent node3.*effect: doctor.skipped node3.*\n2 nodes: .*not checked: node3", "--all-nodes"));
 
     private void AssertOneFault(int index, string expected, params string[] options)
     {

@@ -29,6 +29,10 @@ internal static class DoctorCommand
         {
             Description = "Repair the problems that are safe to fix automatically, and list the repairs.",
         };
+        var allNodes = new Option<bool>("--all-nodes")
+        {
+            Description = "Check every node of the cluster, and report a fault that several nodes see only once.",
+        };
         var verbose = new Option<bool>("--verbose", "-v")
         {
             Description = "Also print every effect of a fault in full, and each stage of DNS resolution with its latency.",
@@ -41,8 +45,8 @@ internal static class DoctorCommand
             "doctor",
             "Diagnose this node's kernel, network connectivity and cluster state. Works without the daemon. Exits with code 1 if a check " +
                 "finds an error.",
-            "doctor", "doctor --verbose", "doctor --fix", "doctor --json", "doctor --state /var/lib/overlaynet")
-        { quick, fix, verbose, only, state };
+            "doctor", "doctor --all-nodes", "doctor --verbose", "doctor --fix", "doctor --json", "doctor --state /var/lib/overlaynet")
+        { allNodes, quick, fix, verbose, only, state };
         command.Validators.Add(result =>
         {
             foreach (var name in (result.GetValue(only) ?? []).Except(Checkup.Names))
@@ -53,6 +57,12 @@ internal static class DoctorCommand
                     Inputs.Complaint(
                         "--only and --quick cannot be used together",
                         "use only one of them; --quick runs only the daemon's built-in checks"));
+            foreach (var other in new Option[] { fix, quick, only })
+            {
+                if (result.GetValue(allNodes) && (other is Option<bool> flag ? result.GetValue(flag) : result.GetValue(only) is [_, ..]))
+                    result.AddError(Inputs.Complaint($"--all-nodes and {other.Name} cannot be used together",
+                        $"run 'overlaynet doctor {other.Name}' on each node that needs it"));
+            }
         });
         command.SetAction(async (parsed, cancellation) =>
         {
@@ -64,6 +74,9 @@ internal static class DoctorCommand
                 ? await QuickAsync(shell, parsed, parsed.GetValue(state)!, cancellation)
                 : await ExamineAsync(shell, parsed, parsed.GetValue(state)!, repairs, parsed.GetValue(only) ?? [],
                     (done, all) => progress.Show(done, all, "of the checks"), cancellation);
+            if (parsed.GetValue(allNodes))
+                report = await AddOtherNodesAsync(shell, parsed, parsed.GetValue(state)!, report,
+                    (done, all) => progress.Show(done, all, "of the other nodes"), cancellation);
             progress.Dispose();
             if (json)
                 Shell.WriteJson(output, JsonSerializer.SerializeToUtf8Bytes(report, OverlayNetJson.Default.DoctorReport));
@@ -110,6 +123,19 @@ internal static class DoctorCommand
             Stages = examined.Stages,
             Fixed = done,
         };
+    }
+
+    /// <exception cref="CommandFailure">This node knows no cluster.</exception>
+    private static async Task<DoctorReport> AddOtherNodesAsync(Shell shell, ParseResult parsed, string state, DoctorReport own,
+        Action<int, int> progress, CancellationToken cancellation)
+    {
+        using var node = await NodeView.OpenAsync(parsed.GetValue(shell.Socket)!, state, cancellation)
+            ?? throw new CommandFailure(ExitCodes.Failed, "--all-nodes: this node knows no cluster",
+                "run 'overlaynet doctor' without --all-nodes, or on a member of the cluster");
+        using var api = shell.Connect(parsed);
+        return ClusterExamination.Run(own, node.Snapshot.Nodes, other => node.Condition == DaemonCondition.Running
+            ? api.CallAsync(NodesApi.FullDoctor.For(other.Id), cancellation).GetAwaiter().GetResult()
+            : throw new CommandFailure(ExitCodes.Failed, "only this node's daemon can ask it, and that does not answer"), progress);
     }
 
     /// <summary>A daemon that is being restarted has no socket while it ends, no process for a moment, and no socket again while it

@@ -36,6 +36,9 @@ internal static class Causes
         new([NodeSilent], MembershipFaults, (cause, effect) => SameObject(cause, effect) || cause.WasFoundOnNodeOf(effect)),
         new([DoctorChecks.NodeLag, ManagerDown, TunnelPeerSilent, PublishedFiltered, PublishedPort], [NodeSilent], SameNode),
         new([VxlanPath], [NodeSilent], (cause, effect) => effect.IsAbout(Subjects.HostUnreachable) && SameNode(cause, effect)),
+        new([DoctorSkipped], DaemonFaults, Local),
+        new([DoctorSkipped], [NodeSilent, FirewallApi, ApiPath, HostRoute], SamePath),
+        new([DoctorSkipped], [VxlanPath], (cause, effect) => cause.IsAbout(Subjects.HostUnreachable) && SamePath(cause, effect)),
         new([ManagerDown], [StoreManager, StoreUnavailable], SameObject),
         // The lost majority stands for the managers that are missing: its remedy is to start them.
         new([NodeSilent, ManagerDown, VxlanPath], [RegistryMajority], (_, effect) => effect.IsAbout(Subjects.Managers)),

@@ -28,7 +28,7 @@ internal sealed record FindingGroup(Finding Cause, IReadOnlyList<Finding> Effect
         // Of equals, the earlier one becomes the cause. A node knows most about itself.
         var all = findings.Select(finding => new Observation(finding with { Cause = null }, finding.Node ?? self))
             .OrderBy(one => SeverityRank(one.Finding)).ThenBy(one => UserRank(one.Finding))
-            .ThenBy(one => !one.WasFoundOnNodeOf(one)).ToList();
+            .ThenBy(one => one.Nodes.Count > 0 && !one.WasFoundOnNodeOf(one)).ToList();
         var causeOf = new Dictionary<Observation, Observation>();
         foreach (var rule in Causes.Rules)
         {
