@@ -20,9 +20,9 @@ public sealed record Finding
     public FindingReference? Cause { get; init; }
 
     /// <summary>With <c>--all-nodes</c>, the node that found it.</summary>
-    public string? Node { get; init; }
+    public string? FoundOn { get; init; }
 
-    public FindingReference ToReference() => new(Check, Object, Node);
+    public FindingReference ToReference() => new(Check, Object, FoundOn);
 
     public bool Is(DoctorCheck check) => Check == check.Id;
 
@@ -35,4 +35,4 @@ public sealed record Finding
 }
 
 /// <summary>Identifies a finding within its report.</summary>
-public sealed record FindingReference(string Check, string Object, string? Node = null);
+public sealed record FindingReference(string Check, string Object, string? FoundOn = null);

@@ -28,8 +28,8 @@ internal static class ClusterExamination
             return answer;
         }, MaxParallel);
         List<DoctorReport> reports = [own, .. answers.Select(answer => answer.Report).OfType<DoctorReport>()];
-        var findings = reports.SelectMany(report => report.Findings.Select(finding => finding with { Node = report.Node }))
-            .Concat(answers.Select(answer => answer.Skipped).OfType<Finding>().Select(finding => finding with { Node = own.Node }));
+        var findings = reports.SelectMany(report => report.Findings.Select(finding => finding with { FoundOn = report.Node }))
+            .Concat(answers.Select(answer => answer.Skipped).OfType<Finding>().Select(finding => finding with { FoundOn = own.Node }));
         return own with
         {
             Nodes = [.. reports.Select(report => report.Node)],

@@ -35,19 +35,19 @@ internal static class DoctorView
     private static Finding Heading(FindingGroup fault) => Located(fault.Cause) with { Severity = fault.Severity };
 
     /// <summary>A finding speaks of "this node", and its remedy is meant for that node.</summary>
-    private static Finding Located(Finding finding) => finding.Node is null || finding.Is(DoctorChecks.DoctorSkipped) ? finding
+    private static Finding Located(Finding finding) => finding.FoundOn is null || finding.Is(DoctorChecks.DoctorSkipped) ? finding
         : finding with
         {
-            Message = $"{finding.Message} [found on {finding.Node}]",
+            Message = $"{finding.Message} [found on {finding.FoundOn}]",
             Remedy = finding.Remedy is { Length: > 0 } remedy && !remedy.StartsWith("on ", StringComparison.Ordinal)
-                ? $"on {finding.Node}: {remedy}"
+                ? $"on {finding.FoundOn}: {remedy}"
                 : finding.Remedy,
         };
 
     private static void Write(TextWriter output, FindingGroup fault, bool verbose)
     {
         FindingsView.Write(output, [Heading(fault)]);
-        if (fault.Effects.Select(effect => effect.Node).OfType<string>().Where(node => node != fault.Cause.Node).Distinct()
+        if (fault.Effects.Select(effect => effect.FoundOn).OfType<string>().Where(node => node != fault.Cause.FoundOn).Distinct()
             .Order(StringComparer.Ordinal).ToList() is [_, ..] observers)
             output.WriteLine($"  also seen from: {Names(observers)}");
         if (verbose)

@@ -214,7 +214,8 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
         if (egress.Count > 0)
             points.AddRange(EgressPoints(network, host, probe));
         var (fired, faults) = probing?.Run(endpoint, client, destination, probe, points) ?? (null, []);
-        if (fired?.Outcome == "answered" && probing!.EgressMtu(endpoint, network, client, host, egress) is { } blackHole)
+        if (fired?.Outcome == "answered" && (destination.Service is not null || !Has(network, new TraceTarget("", address, 0)))
+            && probing!.EgressMtu(endpoint, network, client, host, egress) is { } blackHole)
             faults.Add(blackHole);
         // eBPF replaces a service VIP before the route is looked up.
         if (route.Route is not null || fired?.Outcome != "answered")

@@ -38,7 +38,8 @@ public sealed class OneFindingTests(GalleryCluster world)
     [Fact]
     public void A_fault_that_all_nodes_see_is_one_finding() =>
         Fault.During(world, f => f.Rule(f.Node(3).Netns, "input", "udp dport 4789 drop"), () => AssertOneFault(1,
-            "error: firewall.vxlan .*found on node3.*remedy: on node3: nft delete.*also seen from: node1, node2.*\n3 nodes: ", "--all-nodes"));
+            "error: firewall.vxlan .*found on node3.*remedy: on node3: nft delete.*also seen from: node1, node2.*\n3 nodes: ",
+            "--all-nodes"));
 
     [Fact]
     public void A_node_whose_daemon_is_stopped_is_one_finding_and_is_named_as_not_checked() => Fault.During(world, f => f.Freeze(3),

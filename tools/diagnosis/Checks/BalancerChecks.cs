@@ -45,7 +45,8 @@ internal static class BalancerChecks
         }
     }
 
-    private static IEnumerable<Diagnosed?> InNetwork(NetworkView network, List<ServiceVip> vips, bool hasClients, NodeReachability reachability)
+    private static IEnumerable<Diagnosed?> InNetwork(NetworkView network, List<ServiceVip> vips, bool hasClients,
+        NodeReachability reachability)
     {
         using var netns = NamedNamespaces.OpenPinned(network.Netns);
         foreach (var (service, destination, path) in vips)

@@ -26,20 +26,19 @@ internal sealed record FindingGroup(Finding Cause, IReadOnlyList<Finding> Effect
     public static IReadOnlyList<FindingGroup> Of(IEnumerable<Finding> findings, string self)
     {
         // Of equals, the earlier one becomes the cause. A node knows most about itself.
-        var all = findings.Select(finding => new Observation(finding with { Cause = null }, finding.Node ?? self))
+        var all = findings.Select(finding => new Observation(finding with { Cause = null }, finding.FoundOn ?? self))
             .OrderBy(one => SeverityRank(one.Finding)).ThenBy(one => UserRank(one.Finding))
             .ThenBy(one => one.Nodes.Count > 0 && !one.WasFoundOnNodeOf(one)).ToList();
         var causeOf = new Dictionary<Observation, Observation>();
         foreach (var rule in Causes.Rules)
-        {
             Explain(all.FindAll(one => rule.Effects.Any(one.Finding.Is)), all.FindAll(one => rule.Causes.Any(one.Finding.Is)), rule.Holds);
-        }
         foreach (var same in all.GroupBy(one => (one.Finding.Check, one.Finding.Object)))
             Explain([.. same], [.. same], IsSameFault);
+        var effectsOf = all.Where(causeOf.ContainsKey).ToLookup(Root);
         return
         [
-            .. all.GroupBy(Root).Select(group => new FindingGroup(group.Key.Finding,
-                    [.. group.Where(one => one != group.Key).Select(one => one.Finding with { Cause = group.Key.Finding.ToReference() })]))
+            .. all.Where(one => !causeOf.ContainsKey(one)).Select(root => new FindingGroup(root.Finding,
+                    [.. effectsOf[root].Select(one => one.Finding with { Cause = root.Finding.ToReference() })]))
                 .OrderBy(group => group.All.Min(SeverityRank)).ThenBy(group => group.All.Min(UserRank)),
         ];
 

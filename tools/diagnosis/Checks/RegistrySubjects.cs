@@ -43,7 +43,7 @@ internal sealed class RegistrySubjects(RegistrySnapshot snapshot)
         .. snapshot.Services.IntersectBy(vip.ServiceIds(), service => service.Id).Select(service => Subjects.Service(service.Name)),
         // Whether it answers depends on its holder alone.
         .. (finding.Is(VipUnreachable)
-            ? VipOwnership.Of(vip, snapshot.Nodes, snapshot.VipHolders.FirstOrDefault(lease => lease.Set == vip.LeaseSet)).Holders
+            ? VipOwnership.Of(vip, snapshot.Nodes, snapshot.VipHolders.FirstOrDefault(lease => lease.Set == vip.LeaseSet)).Holders ?? []
             : snapshot.Nodes.Where(node => vip.PriorityOf(node) > 0).Select(node => node.Name)).Select(Subjects.Node),
     ];
 

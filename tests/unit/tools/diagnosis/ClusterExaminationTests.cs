@@ -69,6 +69,6 @@ public sealed class ClusterExaminationTests
     {
         DoctorReport ReportOf(Node node) => new() { Node = node.Name, Findings = findingsOf(node.Name) };
         return ClusterExamination.Run(ReportOf(Nodes[0]), Nodes, ReportOf).Findings.Where(finding => finding.Cause is null)
-            .Select(finding => $"{finding.Check} on {finding.Node}");
+            .Select(finding => $"{finding.Check} on {finding.FoundOn}");
     }
 }

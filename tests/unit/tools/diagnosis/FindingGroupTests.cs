@@ -124,9 +124,8 @@ public sealed class FindingGroupTests
     {
         var lines = Lines(Enumerable.Range(0, 40).Select(index => Found(FdbMissing, $"c{index}")), verbose: false);
 
-        Assert.Equal(
-            ["error: fdb.missing also for c3, c4, c5, c6, c7 and 32 more; --verbose shows them", "node node1: 0 checks, 40 errors, 0 warnings"],
-            lines[9..]);
+        Assert.Equal("error: fdb.missing also for c3, c4, c5, c6, c7 and 32 more; --verbose shows them", lines[9]);
+        Assert.Equal(["node node1: 0 checks, 40 errors, 0 warnings"], lines[10..]);
     }
 
     [Fact]
