@@ -11,7 +11,7 @@ public sealed class EgressMtuTests(GalleryCluster world)
     [Fact]
     public void A_black_hole_is_named_with_the_size_that_passes() => Fault.During(world, f => f.Switch(BlackHole), () =>
     {
-        Assert.Matches("(?s)error: outside.mtu app: MTU black hole.*up to 1400 bytes.*--mtu 1400", Doctor().Output);
+        Assert.Matches("(?s)error: outside.mtu app: MTU black hole.*1450 bytes.*up to 1400 bytes.*--mtu 1400", Doctor().Output);
         Assert.All(["198.51.100.1:53", "2001:db8:51::1"],
             target => Assert.Matches("(?s)FAULT mtu .*up to 1400 bytes", Trace(target).Output));
     });

@@ -25,7 +25,9 @@ internal static class EgressMtuChecks
         return SideBySide.Run([.. tests], test =>
         {
             using var netns = NamedNamespaces.OpenPinned(test.View.Netns);
-            var found = Test(input.Probes, test.View.Own!, test.View.Network, netns, test.Targets);
+            // The namespace's link to the host takes larger packets than its containers send.
+            var mtu = test.View.Reading!.Link(ObjectNames.Tunnel)?.Mtu ?? 0;
+            var found = Test(input.Probes, test.View.Own!, test.View.Network, netns, test.Targets, mtu);
             return found is not null && input.Remains(test.View) ? found : null;
         }, ServiceChecks.AtOnce).OfType<Diagnosed>();
     }
@@ -33,10 +35,10 @@ internal static class EgressMtuChecks
     /// <param name="from">The endpoint whose namespace is <paramref name="netns"/>.</param>
     /// <param name="targets">Nearest first, each with its source, and with a TCP port if one is known.</param>
     public static Diagnosed? Test(Investigator probes, Endpoint from, Network network, NetworkNamespace netns,
-        IReadOnlyList<ProbePacket> targets)
+        IReadOnlyList<ProbePacket> targets, int maxMtu = int.MaxValue)
     {
         var paths = targets.Select(target => new PathMtuProbe(netns, target.Source!, target.Destination)).ToList();
-        var holes = SideBySide.Run(paths, path => path.FindBlackHole());
+        var holes = SideBySide.Run(paths, path => path.FindBlackHole(maxMtu));
         if (targets.Zip(holes).FirstOrDefault(pair => pair.Second is not null) is not ({ } first, { } hole)
             || paths.Zip(targets).Any(pair => pair.Second.Port > 0 && pair.First.IsClamped(pair.Second.Port, hole)))
             return null;

@@ -46,12 +46,12 @@ internal sealed class PathMtuProbe(NetworkNamespace netns, IPAddress source, IPA
     private readonly bool _isIPv6 = destination.AddressFamily == AddressFamily.InterNetworkV6;
 
     /// <returns>Null also if the address does not answer ping at all.</returns>
-    public MtuBlackHole? FindBlackHole()
+    public MtuBlackHole? FindBlackHole(int maxMtu)
     {
         if (EchoProbe.Send(netns, source, destination, ProbeSender.EchoBytes, Timeout) is not { } roundTrip)
             return null;
         bool Echo(int size) => EchoProbe.Send(netns, source, destination, size, (roundTrip * 2) + Jitter) is not null;
-        return MtuBlackHole.Find(PathMtu, size => Echo(size) || Echo(size));
+        return MtuBlackHole.Find(() => Math.Min(PathMtu(), maxMtu), size => Echo(size) || Echo(size));
     }
 
     /// <summary>Whether TCP avoids the black hole, because a router lowers the MSS of connections.</summary>
