@@ -13,6 +13,7 @@ internal sealed class SummaryWriter(ClusterRegistry registry, string nodeId, Tim
     // A service also changes its state without changing itself, for example when a backend takes too long to start.
     private static readonly TimeSpan FullPeriod = TimeSpan.FromSeconds(5);
     private readonly TimeSpan _timeout = TimeoutOf(heartbeatInterval);
+    private readonly SummaryEvents _events = new();
     private SummaryInput? _stored;
     private Snapshot? _last;
     private long _fullAt;
@@ -54,7 +55,7 @@ internal sealed class SummaryWriter(ClusterRegistry registry, string nodeId, Tim
             lag.Begin();
             if (!isOnDuty)
                 return;
-            await registry.Health.StoreSummaryAsync(changes, cancel);
+            await registry.Health.StoreSummaryAsync(changes, _events, cancel);
         }
         lag.End();
         _stored = input;

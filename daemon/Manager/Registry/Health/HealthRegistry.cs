@@ -6,7 +6,6 @@ namespace OverlayNet.Daemon.Registry;
 public sealed class HealthRegistry(RegistryCore core)
 {
     private const int MaxHealthChunk = 100;
-    private readonly SummaryEvents _summaryEvents = new();
 
     /// <summary>The revision at which an endpoint last changed, or an external one's service; 0: there is none.</summary>
     public long RevisionOfEndpoint(string endpointId) =>
@@ -85,14 +84,14 @@ public sealed class HealthRegistry(RegistryCore core)
         }, cancel);
 
     /// <summary>Stores changes of the health summary, and records their events. A record changed meanwhile stays as it is.</summary>
-    internal async Task StoreSummaryAsync(IEnumerable<SummaryChange> changes, CancellationToken cancel)
+    internal async Task StoreSummaryAsync(IEnumerable<SummaryChange> changes, SummaryEvents events, CancellationToken cancel)
     {
         foreach (var chunk in changes.Chunk(MaxHealthChunk))
         {
             var written = await core.WriteAsync(draft => chunk.Where(change => TryPlan(draft, change)).ToList(), cancel);
             foreach (var change in written.Value)
             {
-                if (_summaryEvents.MessageOf(change) is { } message && change.Id.Split('/') is [var kind, var id])
+                if (events.MessageOf(change) is { } message && change.Id.Split('/') is [var kind, var id])
                     core.Record(kind, "health", NameOf(core.Current, kind, id) ?? id, "health summary", written.Revision, message);
             }
         }

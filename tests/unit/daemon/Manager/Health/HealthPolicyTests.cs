@@ -21,8 +21,9 @@ public sealed class HealthPolicyTests
     [InlineData(EndpointState.Healthy, CheckOutcome.NoAnswer, 0, true)]
     [InlineData(EndpointState.Healthy, CheckOutcome.Pass, 3, true)]
     [InlineData(EndpointState.Unhealthy, CheckOutcome.Pass, 0, true)]
-    [InlineData(EndpointState.Starting, null, 0, true)]
-    [InlineData(EndpointState.Starting, null, 3, false)]
+    [InlineData(EndpointState.Starting, null, 0, false)]
+    [InlineData(EndpointState.Starting, CheckOutcome.Pass, 0, true)]
+    [InlineData(EndpointState.Starting, CheckOutcome.Pass, 3, false)]
     [InlineData(EndpointState.Draining, CheckOutcome.Refused, 0, false)]
     public void Only_a_backend_whose_state_may_change_is_a_suspect(EndpointState state, CheckOutcome? outcome, int silence, bool isSuspect)
     {

@@ -129,8 +129,8 @@ public sealed class SummaryWriterTests
         var changes = fixture.Registry.Current.Health.Values.OrderBy(record => record.Id, StringComparer.Ordinal)
             .Select(record => new SummaryChange(record.Id, record, record with { State = HealthState.Degraded, Reason = "why" })).ToList();
 
-        await fixture.Registry.Health.StoreSummaryAsync(changes, default);
-        await fixture.Registry.Health.StoreSummaryAsync(changes, default);
+        await fixture.Registry.Health.StoreSummaryAsync(changes, new(), default);
+        await fixture.Registry.Health.StoreSummaryAsync(changes, new(), default);
 
         string[] objects = ["manager n1", "node n1", "node n2", "service web"];
         Assert.Equal(objects.Select(name => $"{name} ok to degraded: why, by health summary"), HealthEvents(fixture));
