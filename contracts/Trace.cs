@@ -19,7 +19,17 @@ public sealed record TraceHop
     public required string Message { get; init; }
     public string? Evidence { get; init; }
     public string? Remedy { get; init; }
+
+    /// <summary>Where the probe of a failed hop ended. Null: no probe was followed, or it was answered or refused.</summary>
+    public TraceLoss? Loss { get; init; }
 }
+
+/// <summary>The place where a probe or its reply ended.</summary>
+/// <param name="Container">Null: outside the node's containers.</param>
+/// <param name="MissedBy">The node that did not see the packet arrive after it had left <paramref name="Node"/>.</param>
+/// <param name="IsLost">False: the packet was last seen here, and may have got further.</param>
+/// <param name="Text">The same as a sentence, with the cause if the kernel reported one.</param>
+public sealed record TraceLoss(string Node, string? Container, string? MissedBy, bool IsReply, bool IsLost, string Text);
 
 /// <summary>Where the probe, or the answer to it, was seen.</summary>
 public sealed record TraceSighting

@@ -49,10 +49,10 @@ internal sealed class TraceProbing(NodeView node, Investigator investigator, str
         if (verdict.Cause is null && chosen is not null && probe.Protocol != ProbeProtocol.Tcp)
             verdict = investigator.Follow("trace", Direct(destination, chosen, probe), ProbePath.InNetwork(from, chosen.Endpoint),
                 (_, marked) => OutcomeOf(shot.Send(client, marked).Outcome)) is { IsAnswered: false } further ? further : verdict;
-        faults.Add(TraceWalk.Fault("kernel", verdict.Leg?.Node ?? node.Name, verdict.Summary, verdict.Details,
+        var lost = TraceWalk.Fault("kernel", verdict.Leg?.Node ?? node.Name, verdict.Summary, verdict.Details,
             verdict.RemedyOn(node.Name) ?? (probe.Protocol != ProbeProtocol.Udp ? ""
-                : "many UDP servers answer only a valid request, or never; if the probe reached the server, give one with --send")));
-        return (fired, faults);
+                : "many UDP servers answer only a valid request, or never; if the probe reached the server, give one with --send"));
+        return (fired, [.. faults, lost with { Loss = verdict.Loss }]);
     }
 
     /// <summary>The probe is small, so it passes where the data of a connection may not.</summary>
@@ -94,7 +94,7 @@ internal sealed class TraceProbing(NodeView node, Investigator investigator, str
             var verdict = investigator.Follow($"backends of {probe.Destination}", direct, ProbePath.InNetwork(from, backend.Endpoint));
             return refused && verdict.Cause is null or { IsBareReason: true }
                 ? fault with { Evidence = fault.Evidence ?? verdict.Summary }
-                : fault with { Evidence = verdict.Evidence, Remedy = verdict.RemedyOn(node.Name) ?? fault.Remedy };
+                : fault with { Evidence = verdict.Evidence, Remedy = verdict.RemedyOn(node.Name) ?? fault.Remedy, Loss = verdict.Loss };
         }
     }
 
@@ -110,7 +110,7 @@ internal sealed class TraceProbing(NodeView node, Investigator investigator, str
         var place = $"{probe.Destination} port {Text.Number(probe.Port)}";
         return verdict.Cause is { IsRule: true }
             ? TraceWalk.Fault("endpoint", name, $"a connection to {place} opens, but its later packets are dropped", verdict.Evidence,
-                verdict.RemedyOn(node.Name)!)
+                verdict.RemedyOn(node.Name)!) with { Loss = verdict.Loss }
             : TraceWalk.Fault("endpoint", name, $"the server accepts connections on {place}, but does not answer a request",
                 $"no response within {Text.Seconds(TraceRequest.Timeout.TotalSeconds)}",
                 "check the server's log, and 'overlaynet doctor' for lost packets; if it expects another request, give that with --send");

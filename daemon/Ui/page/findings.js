@@ -33,11 +33,18 @@ function examineIfDue() {
 }
 
 export function findings(all) {
-  const errorsFirst = [...all].sort((one, other) => (other.severity === 'error') - (one.severity === 'error'));
+  const faults = faultsOf(all).sort((one, other) => (other.severity === 'error') - (one.severity === 'error'));
   return h('ul', { class: 'findings' },
-    errorsFirst.slice(0, MAX_FINDINGS).map(({ severity, object, message, remedy }) =>
-      h('li', {}, badge(severity), ' ', h('strong', {}, object), ': ', message, remedy && onDemand('Remedy', remedy))),
-    all.length > MAX_FINDINGS && h('li', {}, `and ${all.length - MAX_FINDINGS} more`));
+    faults.slice(0, MAX_FINDINGS).map(fault => finding(fault, all.filter(({ cause }) => isSame(cause, fault)))),
+    faults.length > MAX_FINDINGS && h('li', {}, `and ${faults.length - MAX_FINDINGS} more`));
+}
+
+const faultsOf = all => all.filter(({ cause }) => !cause);
+const isSame = (cause, { check, object }) => cause && cause.check === check && cause.object === object;
+
+function finding({ severity, object, message, remedy }, effects) {
+  return h('li', {}, badge(severity), ' ', h('strong', {}, object), ': ', message, remedy && onDemand('Remedy', remedy),
+    effects.length > 0 && onDemand('Effects', effects.map(effect => h('p', {}, `${effect.object}: ${effect.message}`))));
 }
 
 // Doctor runs only while this is drawn. The last findings stay until it has new ones.
@@ -46,7 +53,7 @@ export function diagnostics() {
   return [
     h('div', { class: 'controls' }, h('button', { onclick: examine, disabled: isRunning }, 'Run checks again'),
       isRunning || !last ? 'Running checks…'
-        : last.failure ?? `Checks finished at ${clock(last.finishedAt)}. Findings: ${last.findings.length}`),
+        : last.failure ?? `Checks finished at ${clock(last.finishedAt)}. Findings: ${faultsOf(last.findings).length}`),
     findings(last?.findings ?? []),
   ];
 }

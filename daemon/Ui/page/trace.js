@@ -2,7 +2,6 @@
 import { report } from './api.js';
 import { cluster } from './cluster.js';
 import { h, changed } from './dom.js';
-import { lossOf } from './loss.js';
 import { badge, choice, form, long, onDemand, quiet } from './parts.js';
 
 const MOST_BOXES = 12;
@@ -43,10 +42,11 @@ function picture(report, service) {
 
 // A hop that fails because its packet was lost elsewhere is an effect, and the fault goes to that place.
 function notesOn(hop, report) {
-  const [note, loss] = [{ ...hop, stage: STAGE_OF_HOP[hop.hop] ?? 'backends' }, lossOf(hop)];
+  const [note, loss] = [{ ...hop, stage: STAGE_OF_HOP[hop.hop] ?? 'backends' }, hop.loss];
   if (hop.hop === 'avoided') return [{ ...note, ok: false, effect: 'not used' }];
   if (!loss) return [note];
-  const cause = { ...placeOf(loss, report), ok: false, mark: loss.mark, message: loss.text, remedy: hop.remedy };
+  const mark = `${loss.isReply ? 'reply' : 'packet'} ${loss.isLost ? 'lost' : 'last seen'} here`;
+  const cause = { ...placeOf(loss, report), ok: false, mark, message: loss.text, remedy: hop.remedy };
   // A kernel hop is the verdict on the probe, and no place of its own.
   return hop.hop === 'kernel' ? [cause] : [cause, { ...note, effect: 'affected', remedy: null }];
 }
@@ -61,7 +61,7 @@ function probeNotes({ address, probe, hops }) {
   if (!probe) return [];
   const outcome = probe.outcome === 'silent' ? 'timed out' : probe.outcome;
   const message = `${address}: ${outcome}${probe.backend ? ` (backend ${probe.backend})` : ''}`;
-  return [{ stage: 'vip', ok: probe.outcome === 'answered', message, effect: hops.some(lossOf) && 'affected' }];
+  return [{ stage: 'vip', ok: probe.outcome === 'answered', message, effect: hops.some(hop => hop.loss) && 'affected' }];
 }
 
 const rank = ({ ok, mark, effect }) => mark ? 0 : ok ? 3 : effect ? 2 : 1;

@@ -28,6 +28,9 @@ internal sealed record ProbeVerdict(ProbeLeg? Leg, ProbeCause? Cause, IReadOnlyL
             : $"was last seen {(Leg.HasLeft ? "leaving" : "in")} {Where} at {Leg.LastSeen}" +
                 (MissedBy is null ? "" : $", and {MissedBy} did not see it arrive"));
 
+    public TraceLoss? Loss => Leg is null ? null
+        : new(Leg.Node, ProbeNamespace.ContainerOf(Leg.Place), MissedBy, Leg.IsReply, Cause is not null || MissedBy is not null, Summary);
+
     /// <summary>A rule that drops a packet needs no further facts.</summary>
     public string Details => Cause is { IsRule: true } ? "" : string.Join("; ", [.. Leg?.Facts ?? [], .. Missing]);
 
