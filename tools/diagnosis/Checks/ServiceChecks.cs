@@ -221,7 +221,7 @@ internal sealed record BackendAttempt(Service Service, Endpoint Endpoint, IPAddr
     /// The end of a remedy for a server that was seen to serve nobody at this port. Draining affects every node, port and service, so
     /// it is empty if the container may still serve another port or service.
     /// </summary>
-    public string DrainAdvice => Service.Ports is [{ Further: 0 }] && Endpoint.FurtherServices.Count == 0
+    public string DrainAdvice => Service.Ports is [{ Further: 0 }] && Endpoint.Served().Count() <= 1
         ? $"; until then, stop new connections with 'overlaynet endpoint drain {Endpoint.Name}'"
         : "";
 
