@@ -110,7 +110,8 @@ internal sealed class TraceProbing(NodeView node, Investigator investigator, str
         var place = $"{probe.Destination} port {Text.Number(probe.Port)}";
         return verdict.Cause is { IsRule: true }
             ? TraceWalk.Fault("endpoint", name, $"a connection to {place} opens, but its later packets are dropped", verdict.Evidence,
-                verdict.RemedyOn(node.Name)!) with { Loss = verdict.Loss }
+                verdict.RemedyOn(node.Name)!) with
+            { Loss = verdict.Loss }
             : TraceWalk.Fault("endpoint", name, $"the server accepts connections on {place}, but does not answer a request",
                 $"no response within {Text.Seconds(TraceRequest.Timeout.TotalSeconds)}",
                 "check the server's log, and 'overlaynet doctor' for lost packets; if it expects another request, give that with --send");

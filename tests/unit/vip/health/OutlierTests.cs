@@ -53,9 +53,9 @@ public sealed class OutlierTests
                 foreach (var id in members.Where(_ => random.Next(60) == 0))
                     _ = ill.Add(id) || ill.Remove(id);
                 var samples = from node in Enumerable.Range(0, 3)
-                             from id in members.Where(id => !ejectedAt.ContainsKey(id))
-                             let flows = random.Next(20)
-                             select Sample($"n{node}", id, flows, ill.Contains(id) ? flows : random.Next(10) == 0 ? 1 : 0);
+                              from id in members.Where(id => !ejectedAt.ContainsKey(id))
+                              let flows = random.Next(20)
+                              select Sample($"n{node}", id, flows, ill.Contains(id) ? flows : random.Next(10) == 0 ? 1 : 0);
                 var limit = Outliers.MaxEjections(members.Count, ejectedAt.Count, 10);
                 foreach (var outlier in Outliers.Find(members.Count, samples).Take(limit))
                 {
