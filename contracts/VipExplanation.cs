@@ -18,7 +18,7 @@ public sealed record VipPeer
 /// <param name="Message">Names the nodes and gives the reason.</param>
 public sealed record VipRisk(IReadOnlyList<string> Nodes, string Message, string Remedy);
 
-/// <summary>What <c>overlaynet vip explain</c> shows of one VIP on one node.</summary>
+/// <summary>What <c>overlaynet floating-vip explain</c> shows of one VIP on one node.</summary>
 public sealed record VipExplanation
 {
     public required string Name { get; init; }

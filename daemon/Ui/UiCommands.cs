@@ -13,7 +13,7 @@ internal sealed class UiCommands(UiOptions options) : IDisposable
     private static readonly string[] Reads = ["doctor --json", "trace --json * *"], Changes =
     [
         "endpoint drain --detach --network * *", "endpoint activate --network * *", "endpoint set-weight --network * * *", "node drain *",
-        "node activate *", "vip move * *",
+        "node activate *", "floating-vip move * *", "vip move * *",
     ];
 
     private static readonly TimeSpan CommandTimeout = TimeSpan.FromMinutes(5);

@@ -108,13 +108,13 @@ internal sealed class TraceProbing(NodeView node, Investigator investigator, str
             investigator.Follow("request", probe, ProbePath.InNetwork(from, backend?.Endpoint), isPartial: true, send: (_, marked) =>
             TraceRequest.IsIgnored(client, server, request, marked.Mark) ? SendOutcome.TimedOut : SendOutcome.Answered);
         var place = $"{probe.Destination} port {Text.Number(probe.Port)}";
-        return verdict.Cause is { IsRule: true }
-            ? TraceWalk.Fault("endpoint", name, $"a connection to {place} opens, but its later packets are dropped", verdict.Evidence,
-                verdict.RemedyOn(node.Name)!) with
-            { Loss = verdict.Loss }
-            : TraceWalk.Fault("endpoint", name, $"the server accepts connections on {place}, but does not answer a request",
+        if (verdict.Cause is not { IsRule: true })
+            return TraceWalk.Fault("endpoint", name, $"the server accepts connections on {place}, but does not answer a request",
                 $"no response within {Text.Seconds(TraceRequest.Timeout.TotalSeconds)}",
                 "check the server's log, and 'overlaynet doctor' for lost packets; if it expects another request, give that with --send");
+        var dropped = TraceWalk.Fault("endpoint", name, $"a connection to {place} opens, but its later packets are dropped",
+            verdict.Evidence, verdict.RemedyOn(node.Name)!);
+        return dropped with { Loss = verdict.Loss };
     }
 
     public static ProbePacket Direct(TraceDestination destination, Backend backend, ProbePacket probe)

@@ -50,7 +50,7 @@ internal static class VipRoutes
         call.MayActFor(bid.NodeId);
         if (bid.Forced)
             throw Refuse.Invalid("invalid-field", "forced", "true", "a takeover request for a floating VIP cannot be forced",
-                "use 'overlaynet vip move'");
+                "use 'overlaynet floating-vip move'");
         await call.Registry.VipLeases.PlaceBidAsync(call.Route("set"), bid, call.Aborted);
     }
 

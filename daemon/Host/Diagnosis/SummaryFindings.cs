@@ -52,8 +52,8 @@ internal static class SummaryFindings
         _ when entry.Check == DoctorChecks.VipUnreachable.Id || entry.Check == DoctorChecks.VipTwoOwners.Id =>
             $"run 'overlaynet doctor' on the node that holds {entry.Name}",
         HealthEntry.Vip when entry.Check == DoctorChecks.VipService.Id =>
-            $"repair that service, or forward to another service or port with 'overlaynet vip update {entry.Name}'",
-        HealthEntry.Vip => $"run 'overlaynet vip explain {entry.Name}' on each of its nodes, and fix the cause that it names",
+            $"repair that service, or forward to another service or port with 'overlaynet floating-vip update {entry.Name}'",
+        HealthEntry.Vip => $"run 'overlaynet floating-vip explain {entry.Name}' on each of its nodes, and fix the cause that it names",
         HealthEntry.Peer => $"check 'overlaynet peer ls', and run 'overlaynet doctor' in cluster {entry.Name}",
         _ => $"run 'overlaynet doctor' on {entry.Name}; the command works even if the daemon is down",
     };

@@ -9,7 +9,7 @@ using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
-/// <summary>Composes what <c>overlaynet vip explain</c> shows: this node's view, which is the only one that counts for its gate.</summary>
+/// <summary>Composes what <c>floating-vip explain</c> shows: this node's view, which is the only one that counts for its gate.</summary>
 internal sealed class VipExplainer(NodeContext local, FloatingVipRunner runner)
 {
     private const string JustStarted = "started";
@@ -138,7 +138,7 @@ internal sealed class VipExplainer(NodeContext local, FloatingVipRunner runner)
         instance.CurrentRivals is [var rival, ..]
             ? $"{rival} also advertises this floating VIP, so two hosts may answer for it: " + (knowsLeases || instance.Fenced is null
                 ? "find that host, and stop it or change its VRID"
-                : "this node reaches no manager, so check with 'overlaynet vip ls' on a manager whether that host holds the lease")
+                : "this node reaches no manager, so check with 'overlaynet floating-vip ls' on a manager whether that host holds the lease")
         : instance.TakeoverFailure(vip.Id) is { } reason ? new VipTakeoverFailure(explanation.Node, reason).ToString()
         : explanation.Unheld
             ? "no node holds this floating VIP; this node does not take it because: " +

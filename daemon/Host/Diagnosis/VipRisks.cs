@@ -30,8 +30,8 @@ internal static class VipRisks
         yield return obstacles is [var first, ..]
             ? Risk([only], $"no other node can hold the floating VIP now ({Some(obstacles.Select(one => one.Problem))})", first.Remedy)
             : Risk([only], "it is the only node that may hold the floating VIP", snapshot.DataNodes.Skip(1).Any()
-                ? $"give a second node a priority: overlaynet vip update --priority-add NODE=N {vip.Name}"
-                : "join a second host to the cluster, and give it a priority with 'overlaynet vip update --priority'");
+                ? $"give a second node a priority: overlaynet floating-vip update --priority-add NODE=N {vip.Name}"
+                : "join a second host to the cluster, and give it a priority with 'overlaynet floating-vip update --priority'");
     }
 
     /// <returns>Null: the member could hold the floating VIP.</returns>
@@ -41,7 +41,7 @@ internal static class VipRisks
         : networks.Find(network => !LocalNetworks.IsOn(snapshot, node.Id, network)) is { } missing
             ? new($"{node.Name} does not have network {missing.Name}", $"attach a container to network {missing.Name} on {node.Name}")
         : VipMemberReport.Of(node, vip) is { Ineligible: true }
-            ? new($"{node.Name} is not eligible", $"run 'overlaynet vip explain {vip.Name}' on {node.Name}, and fix the cause")
+            ? new($"{node.Name} is not eligible", $"run 'overlaynet floating-vip explain {vip.Name}' on {node.Name}, and fix the cause")
         : null;
 
     private static IEnumerable<VipRisk> OfManagers(Snapshot snapshot, FloatingVip vip, List<Node> members)

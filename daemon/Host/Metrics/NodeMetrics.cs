@@ -194,7 +194,7 @@ internal sealed class NodeMetrics(
             vips.Where(vip => vip.GateLeftMs is not null)
                 .Select(vip => new Sample(vip.GateLeftMs!.Value / 1000, ("vip", vip.Name))));
         page.Gauge("overlaynet_vip_standing_alarms",
-            "Number of active alarms and configuration warnings for a floating VIP; 'overlaynet vip explain' lists them",
+            "Number of active alarms and configuration warnings for a floating VIP; 'overlaynet floating-vip explain' lists them",
             vips.Select(vip => new Sample(vip.Alarms.Count, ("vip", vip.Name))));
     }
 }

@@ -13,7 +13,7 @@ using static OverlayNet.Contracts.OverlayNetJson;
 
 namespace OverlayNet.Daemon.RemoteDiagnosis;
 
-/// <summary>The local routes that ask another node: what <see cref="RemoteDiagnosisRoutes"/> answers, to whoever may use this node's socket.</summary>
+/// <summary>The local routes that ask another node: they pass on what <see cref="RemoteDiagnosisRoutes"/> answers.</summary>
 internal static class RemoteDiagnosisCalls
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5), FullDoctorTimeout = TimeSpan.FromSeconds(50);

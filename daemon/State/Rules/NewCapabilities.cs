@@ -63,7 +63,7 @@ internal static class NewCapabilities
                 .Order(StringComparer.Ordinal),
             Stores = setting.Stores,
         }),
-        new("Port ranges and several services on a floating VIP", "overlaynet vip update --service SERVICE --port PORT NAME")
+        new("Port ranges and several services on a floating VIP", "overlaynet floating-vip update --service SERVICE --port PORT NAME")
         {
             Since = EarlierReleases.V03,
             UsedBy = snapshot => snapshot.Vips.Values.Where(HasNewPorts).Select(vip => $"vip {vip.Name}").Order(StringComparer.Ordinal),

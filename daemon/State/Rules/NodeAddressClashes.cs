@@ -34,7 +34,7 @@ internal static class NodeAddressClashes
         where node is not null
         orderby vip.Name
         select RestoreConflicts.Of(vip.Name, $"floating VIP {vip.Name} has the address of node {node.Name}, so no node holds it",
-            $"give it another address with 'overlaynet vip update', or use 'overlaynet vip rm {vip.Name}'"));
+            $"give it another address with 'overlaynet floating-vip update', or use 'overlaynet floating-vip rm {vip.Name}'"));
 
     private static Node? In(Snapshot snapshot, IPNetwork? prefix) => prefix is null ? null : Cache.GetOrCreateValue(snapshot.Nodes)
         .GetOrAdd(prefix.Value, (key, nodes) => nodes.Values.FirstOrDefault(node => key.Contains(node.Address)

@@ -49,6 +49,6 @@ export const nodeAction = ({ name, availability }) => availability === 'active'
 export const moveAction = ({ name }, holder) =>
   action('Move', name,
     'The floating VIP will move to the selected node and stay there regardless of priorities. Open connections are closed.',
-    node => ['vip', 'move', name, node],
+    node => ['floating-vip', 'move', name, node],
     () => choice('Target node', 'value',
       cluster.snapshot.nodes.filter(node => node.name !== holder && !node.witness).map(node => [node.name, node.name])));

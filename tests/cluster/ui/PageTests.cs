@@ -34,7 +34,7 @@ public sealed class PageTests
         browser.Click("a[href='#vips']");
         browser.Until("td .good", "node1");
         browser.Click("[aria-label='Move front']");
-        browser.Until("dialog code", "^overlaynet vip move front node2$");
+        browser.Until("dialog code", "^overlaynet floating-vip move front node2$");
         browser.Click("dialog [type=submit]");
         browser.Until("td .good", "node2");
         browser.Until(".way", "node2lease number");

@@ -149,7 +149,7 @@ internal sealed class VrrpRule : FindingRule
             : "";
         Log.Error("vrrp.two-masters", group,
             $"{pair} both advertise as VRRP master, so both may hold the floating VIP (split brain){cause}",
-            "run 'overlaynet vip explain' on both nodes; check that IP protocol 112 is allowed between them, and that no other " +
+            "run 'overlaynet floating-vip explain' on both nodes; check that IP protocol 112 is allowed between them, and that no other " +
                 "router uses this VRID", captured);
         if (router.Last.Priority == rival.Last.Priority)
             Log.Warning("vrrp.priority", group, $"{pair} have the same VRRP priority {Text.Number(router.Last.Priority)}",

@@ -39,7 +39,8 @@ internal static class VipChecks
                 yield return DoctorChecks.VipUnheld.Diagnose(vip.Name,
                     "no node holds the floating VIP, so its addresses do not answer" +
                         (vip.Mode == FloatingVipMode.Fenced ? "" : " unless a VRRP router outside the cluster holds them"),
-                    vip.Failure, $"run 'overlaynet vip explain {vip.Name}' on each of its nodes, and fix the cause on one of them");
+                    vip.Failure,
+                    $"run 'overlaynet floating-vip explain {vip.Name}' on each of its nodes, and fix the cause on one of them");
             foreach (var failure in vip.Ownership?.TakeoverFailures ?? [])
                 yield return DoctorChecks.VipTakeover.Diagnose(vip.Name,
                     $"the takeover program is failing on {failure.Node}, so traffic for the floating VIP may not reach that node",
@@ -48,7 +49,7 @@ internal static class VipChecks
                 yield return DoctorChecks.VipTwoOwners.Diagnose(vip.Name,
                     $"{string.Join(" and ", holders)} each hold the floating VIP (split brain)", null,
                     "check that VRRP (IP protocol 112) passes between them; " +
-                        $"'overlaynet vip update --mode fenced {vip.Name}' prevents two holders");
+                        $"'overlaynet floating-vip update --mode fenced {vip.Name}' prevents two holders");
             foreach (var node in vip.Ownership?.Unconverted ?? [])
                 yield return DoctorChecks.VipUnconverted.Diagnose(vip.Name, node.ToString(), null, VipUnconvertedNode.Remedy);
             foreach (var risk in vip.Risks)
@@ -71,7 +72,7 @@ internal static class VipChecks
                     && input.Vips.FirstOrDefault(known => known.Name == vip.Name) is { State: "holder", SecondsInState: > 2 })
                     yield return DoctorChecks.VipMissing.Diagnose(vip.Name,
                         $"this node holds the floating VIP, but no interface has its address {address}", null,
-                        $"overlaynet vip explain {vip.Name}");
+                        $"overlaynet floating-vip explain {vip.Name}");
                 continue;
             }
             if (holder?.NodeId == input.Node.NodeId)
@@ -93,7 +94,7 @@ internal static class VipChecks
 
     public static IEnumerable<Diagnosed> Alarms(IEnumerable<VipExplanation> vips) => vips
         .Where(vip => vip.State == "refused")
-        .Select(vip => DoctorChecks.VipRefused.Diagnose(vip.Name, vip.Reason, null, $"overlaynet vip explain {vip.Name}"));
+        .Select(vip => DoctorChecks.VipRefused.Diagnose(vip.Name, vip.Reason, null, $"overlaynet floating-vip explain {vip.Name}"));
 
     /// <summary>VIPs whose fence depends on the host's ruleset.</summary>
     public static IEnumerable<Diagnosed> Fallbacks(IEnumerable<VipExplanation> vips) => vips.SelectMany(vip => vip.Alarms

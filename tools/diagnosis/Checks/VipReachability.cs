@@ -82,7 +82,7 @@ internal static class VipReachability
             : (verdict.HasLeftHost && !verdict.Leg!.IsTunnelled
                 ? $"check that the network delivers {probe.Destination} to {holder.Name} and accepts it as a source there " +
                     "(port security, source/destination check, security groups)"
-                : $"run 'overlaynet doctor' and 'overlaynet vip explain {vip.Name}' on {holder.Name}"))
+                : $"run 'overlaynet doctor' and 'overlaynet floating-vip explain {vip.Name}' on {holder.Name}"))
             .WarningIf(verdict.IsSkipped || verdict.MayAffectOnly(sender.Name));
     }
 

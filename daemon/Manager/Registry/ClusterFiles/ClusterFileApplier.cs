@@ -142,7 +142,7 @@ internal static class ClusterFileApplier
                 Message = $"addresses '{error.Value}': the holder of floating VIP '{owner.Name}' may keep this address for minutes " +
                     "after it is removed (store-loss: hold-all)",
                 Remedy = $"change only the name, or use two steps: remove the address from '{owner.Name}' or run " +
-                    $"'overlaynet vip rm {owner.Name}', then {error.Remedy}",
+                    $"'overlaynet floating-vip rm {owner.Name}', then {error.Remedy}",
             }
             : error;
 

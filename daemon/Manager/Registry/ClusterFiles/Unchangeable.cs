@@ -15,7 +15,8 @@ internal static class Unchangeable
         // A plain floating VIP can become fenced.
         Check(VipOptions.Set, request.Mode == FloatingVipMode.Fenced ? vip with { Mode = request.Mode } : vip,
             VipOptions.Set.Store(VipOptions.Set.Defaults, request, isNew: true), request, "floating VIP",
-            $"remove the floating VIP ('overlaynet vip rm {vip.Name}') and apply again; its addresses are unreachable meanwhile, " +
+            $"remove the floating VIP ('overlaynet floating-vip rm {vip.Name}') and apply again; " +
+            "its addresses are unreachable meanwhile, " +
             "for at least 10 s if it is fenced and 10 minutes with --store-loss hold-all");
 
     private static void Check<T>(OptionSet<T> options, T current, T wanted, object request, string kind, string remedy) where T : class

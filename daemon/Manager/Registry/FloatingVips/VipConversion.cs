@@ -17,7 +17,7 @@ internal static class VipConversion
             return vip;
         if (mode != FloatingVipMode.Fenced)
             throw Refuse.Conflict("unchangeable", "mode", "vrrp", "a fenced floating VIP cannot be converted to plain VRRP",
-                $"remove the floating VIP ('overlaynet vip rm {vip.Name}') and create it with --mode vrrp");
+                $"remove the floating VIP ('overlaynet floating-vip rm {vip.Name}') and create it with --mode vrrp");
         if (NewCapabilities.OlderNode(snapshot, NewCapabilities.VipMigrationFeature) is { } older)
             throw Refuse.Conflict("node-too-old", "mode", "fenced",
                 $"node '{older.Name}' runs an earlier release, which would drop the addresses during the conversion",
@@ -36,7 +36,7 @@ internal static class VipConversion
         if (VipSettings.PlainSetting(vip) is var (field, option, empty))
             throw Refuse.Conflict("sync-group-differs", field, vip.Name,
                 $"floating VIP '{vip.Name}' in the same sync group uses {option}, which applies only to plain VRRP",
-                $"clear it first: overlaynet vip update {option} {empty} {vip.Name}");
+                $"clear it first: overlaynet floating-vip update {option} {empty} {vip.Name}");
         return Fenced(vip, keepsStates: true);
     }
 

@@ -162,7 +162,7 @@ public sealed class VipLeaseRegistry(RegistryCore core)
                 "recreate the floating VIP with other priorities, or in fenced mode");
         if (core.Current.VipHolders.GetValueOrDefault(vip.LeaseSet)?.NodeId is null)
             throw Refuse.Conflict("no-holder", "vip", vip.Name, "no node holds this floating VIP, so it cannot be moved",
-                $"run 'overlaynet vip explain {vip.Name}' on the floating VIP's nodes");
+                $"run 'overlaynet floating-vip explain {vip.Name}' on the floating VIP's nodes");
         await PlaceBidAsync(vip.LeaseSet, new VipBid { NodeId = node.Id, Priority = vip.PriorityOf(node), Forced = true },
             cancel);
         core.Record(Kinds.Vip, "move", vip.Name, by, core.Current.Revision, $"move to {node.Name} requested");

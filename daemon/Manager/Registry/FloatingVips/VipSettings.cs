@@ -182,7 +182,7 @@ internal static class VipSettings
                 var (field, problem) = e.Message.Split(": ", 2) is [var first, var rest] ? (first, rest) : ("vip", e.Message);
                 var parts = problem.Split("; ", 2);
                 throw Refuse.Invalid($"invalid-{field}", field, null, parts[0],
-                    parts.Length == 2 ? parts[1] : "see 'overlaynet vip create --help'");
+                    parts.Length == 2 ? parts[1] : "see 'overlaynet floating-vip create --help'");
             }
         }
     }
