@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
 
@@ -7,8 +6,7 @@ namespace OverlayNet.Kernel;
 /// <summary>Sends many ICMP or ICMPv6 echo requests without waiting, and tells their replies apart by sequence number.</summary>
 public sealed class EchoSocket : IDisposable
 {
-    private const int HeaderLength = 8, IPv4Header = 20, IPv6Header = 40, BufferBytes = 4 << 20;
-    private const byte Request4 = 8, Reply4 = 0, Request6 = 128, Reply6 = 129;
+    private const int BufferBytes = 4 << 20;
 
     private readonly ProbeSocket _socket;
     private readonly bool _v6;
@@ -25,30 +23,18 @@ public sealed class EchoSocket : IDisposable
     }
 
     /// <param name="packetOctets">The size of the whole IP packet; 0: the smallest.</param>
-    public void Send(IPAddress destination, ushort sequence, int packetOctets = 0)
-    {
-        var packet = new byte[Math.Max(HeaderLength, packetOctets - (_v6 ? IPv6Header : IPv4Header))];
-        packet[0] = _v6 ? Request6 : Request4;
-        BinaryPrimitives.WriteUInt16BigEndian(packet.AsSpan(4), _identifier);
-        BinaryPrimitives.WriteUInt16BigEndian(packet.AsSpan(6), sequence);
-        // The kernel fills in ICMPv6's checksum (RFC 3542 section 3.1), but not ICMP's.
-        if (!_v6)
-            BinaryPrimitives.WriteUInt16BigEndian(packet.AsSpan(2), InternetChecksum.Finish(InternetChecksum.Add(0, packet)));
-        _socket.Send(packet, ProbeSocket.AddressOf(destination, 0));
-    }
+    public void Send(IPAddress destination, ushort sequence, int packetOctets = 0) =>
+        _socket.Send(EchoMessage.Request(_v6, _identifier, sequence, packetOctets), ProbeSocket.AddressOf(destination, 0));
 
     /// <returns>The sequence numbers of the replies since the last call.</returns>
     public List<ushort> ReadReplies()
     {
         var sequences = new List<ushort>();
-        Span<byte> buffer = stackalloc byte[128];
-        while (_socket.Receive(buffer) is [var first, ..] packet)
+        Span<byte> buffer = stackalloc byte[EchoMessage.MaxHeaderBytes];
+        while (_socket.Receive(buffer) is [_, ..] packet)
         {
-            // A raw IPv4 socket delivers the IP header too.
-            var message = _v6 ? packet : packet[((first & 15) * 4)..];
-            if (message.Length >= HeaderLength && message[0] == (_v6 ? Reply6 : Reply4)
-                && BinaryPrimitives.ReadUInt16BigEndian(message[4..]) == _identifier)
-                sequences.Add(BinaryPrimitives.ReadUInt16BigEndian(message[6..]));
+            if (EchoMessage.SequenceOfReply(_v6, _identifier, packet) is { } sequence)
+                sequences.Add(sequence);
         }
 
         return sequences;
