@@ -23,9 +23,6 @@ public static class LinkAnnouncement
     /// </summary>
     public static byte[] GratuitousArp(IPAddress address, MacAddress mac) => ArpRequest(address, address, mac);
 
-    /// <summary>An ARP probe (RFC 5227 §2.1.1), which every owner of the address answers and which changes no cache.</summary>
-    public static byte[] ArpProbe(IPAddress address, MacAddress mac) => ArpRequest(IPAddress.Any, address, mac);
-
     /// <summary>A neighbour solicitation to the address's solicited-node group (RFC 4861 §7.2.2).</summary>
     public static byte[] NeighbourSolicitation(IPAddress source, IPAddress address, MacAddress mac)
     {

@@ -3,8 +3,6 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
-using OverlayNet.Tools.Capture.Decode;
-using OverlayNet.Tools.Capture.Live;
 using OverlayNet.Tools.Diagnosis.Readings;
 
 namespace OverlayNet.Tools.Diagnosis.Probing;
@@ -12,7 +10,6 @@ namespace OverlayNet.Tools.Diagnosis.Probing;
 /// <summary>Asks a link, by ARP or neighbour discovery, which machines have an address.</summary>
 internal static class NeighbourEvidence
 {
-    private const int SnapLength = 128, NeighbourAdvertisement = 136;
     private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(150);
 
     /// <summary>Why a packet that passed all hooks did not get to its next hop.</summary>
@@ -40,29 +37,24 @@ internal static class NeighbourEvidence
     public static ILookup<IPAddress, MacAddress> Owners(NetworkNamespace netns, NamespaceReading reading, Link link,
         IReadOnlyList<IPAddress> addresses) =>
         (link is { IsUp: true, Mac.Value: not 0 } ? Ask(netns, reading, link, addresses) : [])
-            .Select(packet => packet switch
-            {
-                { Arp: { Operation: ArpMessage.Reply } arp } => (Address: arp.Sender, Mac: arp.SenderMac),
-                { Icmp: { Type: NeighbourAdvertisement, Target: { } target, LinkAddress: { } mac } } => (Address: target, Mac: mac),
-                _ => default,
-            })
             .Where(owner => addresses.Contains(owner.Address) && reading.Links.All(own => own.Mac != owner.Mac))
             .Distinct().ToLookup(owner => owner.Address, owner => owner.Mac);
 
-    private static List<DecodedPacket> Ask(NetworkNamespace netns, NamespaceReading reading, Link link, IReadOnlyList<IPAddress> addresses)
+    private static List<(IPAddress Address, MacAddress Mac)> Ask(NetworkNamespace netns, NamespaceReading reading, Link link,
+        IReadOnlyList<IPAddress> addresses)
     {
-        using var capture = new FixedCapture(SnapLength);
-        capture.Open(new CapturePoint(link.Name, Descriptor.PathOf(netns.Fd), link.Name, "arp or icmp6"));
-        using var sender = netns.Run(() => new PacketSender(link.Index));
+        using var arp = netns.Run(() => new NeighbourSocket(link.Index, link.Mac!.Value, AddressFamily.InterNetwork));
+        using var discovery = netns.Run(() => new NeighbourSocket(link.Index, link.Mac!.Value, AddressFamily.InterNetworkV6));
         var linkLocal = reading.Addresses.FirstOrDefault(entry => entry.Interface == link.Index && entry.Address.IsIPv6LinkLocal)?.Address;
         foreach (var address in addresses)
         {
+            // Without a sender address, the request changes nobody's ARP cache (RFC 5227 section 2.1.1).
             if (address.AddressFamily == AddressFamily.InterNetwork)
-                sender.TrySend(LinkAnnouncement.ArpProbe(address, link.Mac!.Value));
+                arp.Ask(IPAddress.Any, address);
             else if (linkLocal is not null)
-                sender.TrySend(LinkAnnouncement.NeighbourSolicitation(linkLocal, address, link.Mac!.Value));
+                discovery.Ask(linkLocal, address);
         }
-        using var stop = new CancellationTokenSource(Timeout);
-        return capture.Run(stop.Token);
+        Thread.Sleep(Timeout);
+        return [.. arp.ReadReplies(), .. discovery.ReadReplies()];
     }
 }
