@@ -167,7 +167,7 @@ public sealed class PeerUpkeepTests
         home.Cli("peer", "update", "--label-add", "tier=backup", "--label-add", "zone=west", "dc2");
         home.Cli("peer", "update", "--label-rm", "tier", "dc2");
         Wait.Until("the label selects the peer", () => home.Cli("peer", "ls", "-q", "--filter", "label=zone=west").Text == "dc2");
-        Assert.Equal("""{"zone":"west"}""", home.Get("/v1/peers/dc2")["labels"]!.ToJsonString());
+        Assert.Equal("""{"zone":"west"}""", home.Get("/v1/peering")[0]!["labels"]!.ToJsonString());
 
         other.Cli("peer", "update", "--allow", "none", "dc1");
         other.Cli("restore", "--force", backup);
