@@ -27,6 +27,9 @@ public sealed record StatusReport
     /// <summary>From this node's reachability table; null: every probed path works.</summary>
     public IReadOnlyList<BrokenPath>? BrokenPaths { get; init; }
 
+    /// <summary>From the same table, the ids of the backends whose health this node does not take from the registry; null: none.</summary>
+    public IReadOnlyList<string>? OverriddenBackends { get; init; }
+
     /// <summary>In the answer to a join: why the node may not work.</summary>
     public Finding? Warning { get; init; }
     public NodeRole? Role { get; init; }

@@ -62,6 +62,7 @@ internal sealed class StatusBuilder(
                 .Select(service => OfService(snapshot, service, prober.Routes, paths[service.Id].FirstOrDefault()))],
             PendingRemovals = pending.Contains(true) ? [.. pending[true]] : null,
             BrokenPaths = reachability.Table.Describe(snapshot) is [_, ..] broken ? broken : null,
+            OverriddenBackends = reachability.Table.OverriddenBackends() is [_, ..] overridden ? overridden : null,
             Missing = [.. features.Where(feature => !feature.Present).Select(feature => $"{feature.Name}: {feature.Otherwise}")],
         };
     }

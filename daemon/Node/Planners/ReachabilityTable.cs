@@ -66,6 +66,9 @@ public sealed record ReachabilityTable
            select new BrokenPath(node.Name, path.Key.Encrypted, path.Value),
     ];
 
+    /// <summary>The ids of the backends that this node finds in another state than the registry has.</summary>
+    public List<string> OverriddenBackends() => [.. FailingExternals.Union(BackendStates.Keys).Order(StringComparer.Ordinal)];
+
     /// <returns>Null: this node does not leave the set to another member.</returns>
     public string? WhyYielded(string leaseSet) => !YieldedVips.TryGetValue(leaseSet, out var reason) ? null
         : reason == YieldReason.LostSegment ? "this node has lost the clients' network, and another member has not"

@@ -71,6 +71,7 @@ public sealed class ReachabilityTests
         CheckedService.BlackHole(all["fails"]);
         UntilServedBy(client.Netns, "http://web/", "stays");
         Assert.Contains("the overlay does not work between this node and node1", near.TryCli("status").Output, StringComparison.Ordinal);
+        Assert.Contains("fails: this node sends it no new", near.TryCli("trace", "client", "web").Output, StringComparison.Ordinal);
 
         CheckedService.Repair(all["fails"]);
         all["local"].Serve(80);

@@ -8,11 +8,12 @@ internal sealed class NodeReachability(StatusReport? status, RegistrySnapshot sn
 {
     private readonly ILookup<(string?, bool), PathState> _broken =
         (status?.BrokenPaths ?? []).ToLookup(path => ((string?)path.Node, path.Encrypted), path => path.State);
-
-    /// <summary>False without a quorum: the daemon then asks the backends' own nodes, and only its balancers show the result.</summary>
-    public bool FollowsRegistry => status is null or { ManagersReachable: true, Health: null or { Stale: false } };
+    private readonly HashSet<string> _overridden = [.. status?.OverriddenBackends ?? []];
 
     public static string Describe(PathState state) => state == PathState.Down ? "is down" : "passes only small packets";
+
+    /// <summary>The daemon finds the backend in another state than the registry has, and its balancers show the result.</summary>
+    public bool IsOverridden(Backend backend) => _overridden.Contains(backend.Id);
 
     /// <summary>The overlay path to a container's node. Other backends have none that could break.</summary>
     public PathState PathTo(Backend backend) => _broken.Count == 0 || backend.Origin != BackendOrigin.Container ? PathState.Up

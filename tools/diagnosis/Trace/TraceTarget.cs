@@ -68,7 +68,7 @@ internal sealed record TraceDestination(IPAddress Address, Service? Service, IRe
             .Select(endpoint => new Backend(endpoint)).Where(backend => backend.Addresses.Contains(address))]);
     }
 
-    /// <summary>The backends that this node uses. Where its own view may differ from the registry, its load balancer decides.</summary>
+    /// <summary>The backends that this node uses. Where its own view differs from the registry, its load balancer decides.</summary>
     public TraceDestination AsRoutedBy(NodeReachability reachability, BalancerReading reading)
     {
         if (!reading.Known)
@@ -77,11 +77,11 @@ internal sealed record TraceDestination(IPAddress Address, Service? Service, IRe
         string? Reason(Backend backend) => IsUsed(backend) || AddressOf(backend) is null ? null
             : reachability.PathTo(backend) is not PathState.Up and var state
                 ? $"the overlay path to {backend.NodeName} {NodeReachability.Describe(state)}"
-            : reachability.FollowsRegistry ? null
-            : "it has ended or fails its health check, which the managers cannot record now";
+            : reachability.IsOverridden(backend) ? "this node has found that it has ended or fails its health check"
+            : null;
         var unused = Backends.Select(backend => (Backend: backend, Reason: Reason(backend))).Where(one => one.Reason is not null).ToList();
         // A backend that the registry has as failed may have recovered, and a node that prefers its own may have none left.
-        var more = reachability.FollowsRegistry ? [] : Own.Where(IsUsed).ExceptBy(Backends.Select(one => one.Id), one => one.Id);
+        var more = Own.Any(reachability.IsOverridden) ? Own.Where(IsUsed).ExceptBy(Backends.Select(one => one.Id), one => one.Id) : [];
         return this with
         {
             Backends = [.. Backends.Except(unused.Select(one => one.Backend)), .. more],

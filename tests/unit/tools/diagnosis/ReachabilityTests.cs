@@ -48,15 +48,15 @@ public sealed class ReachabilityTests
             .Select(hop => (hop.Hop, hop.Object, hop.Ok)));
 
     [Fact]
-    public void Without_a_quorum_the_balancer_may_differ_from_the_registry()
+    public void The_balancer_may_differ_from_the_registry_only_where_the_daemon_says_so()
     {
         var (alone, recovered) = (Status() with { ManagersReachable = false }, Registry(web3: EndpointState.Unhealthy));
-        var noQuorum = Status() with { Health = new HealthSummary { StaleReason = "the managers have lost quorum" } };
+        var overriding = alone with { OverriddenBackends = [.. ServiceBackends.OfAll(recovered).Single().All.Select(one => one.Id)] };
 
-        Assert.All([alone, noQuorum], status => Assert.True(Trace(status, recovered, 3).Balancer.Ok));
-        Assert.Equal("web2", Assert.Single(Trace(alone, recovered, 3).Hops).Object);
-        Assert.False(Trace(Status(), recovered, 3).Balancer.Ok);
-        Assert.False(Trace(alone, recovered, 2, 77).Balancer.Ok);
+        Assert.True(Trace(overriding, recovered, 3).Balancer.Ok);
+        Assert.Equal("web2", Assert.Single(Trace(overriding, recovered, 3).Hops).Object);
+        Assert.All([Status(), alone], status => Assert.False(Trace(status, recovered, 3).Balancer.Ok));
+        Assert.False(Trace(overriding, recovered, 2, 77).Balancer.Ok);
     }
 
     /// <param name="servers">The last bytes of the addresses that the kernel's balancer has.</param>
