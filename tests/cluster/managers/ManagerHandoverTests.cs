@@ -145,6 +145,7 @@ public sealed class ManagerHandoverTests
         using var world = new ManagersCluster(workers: 0, count: 2);
         var (manager, backup) = (world.Nodes[0], $"{world.Cluster.Directory}/backup");
         manager.Cli("node", "demote", "node2");
+        UntilWorkerWithoutStore(world.Nodes[1]);
         manager.Cli("backup", "--output", backup);
         ManagersCluster.KillManager(manager);
         Commands.Run("sh", "-c", "truncate -s 8192 $0/etcd-*/member/snap/db", manager.State).Succeeded();
