@@ -16,12 +16,13 @@ internal static class EgressMtuChecks
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
         var targets = OutsideChecks.Targets(input).ToList();
+        // Both address families together, because often only one has a name server, whose TCP port shows a lowered MSS.
         var tests =
             from view in OutsideChecks.WithEgress(input)
-            from family in targets.GroupBy(target => target.Destination.AddressFamily)
-            let source = view.SourceFor(family.First().Destination)
-            where source is not null
-            select (View: view, Targets: family.Select(target => target with { Source = source }).ToList());
+            let own = targets.Select(target => target with { Source = view.SourceFor(target.Destination) })
+                .Where(target => target.Source is not null).ToList()
+            where own.Count > 0
+            select (View: view, Targets: own);
         return SideBySide.Run([.. tests], test =>
         {
             using var netns = NamedNamespaces.OpenPinned(test.View.Netns);
