@@ -60,7 +60,8 @@ internal static class PublishedChecks
                 verdict.Evidence, "if that is not intended: " +
                     (verdict.RemedyOn(input.Node.Name) ?? $"allow TCP port {number} in the network between the hosts"))
                 .Concerning(results.Select(result => result.Port.Node.Name).Append(sender.Name).Select(Subjects.Node));
-        if (verdict.IsHostRuleOf(input.Node.Name) && node.Id == input.Node.NodeId)
+        // A rule that drops the tunnel packet breaks the path to a backend, which is another finding's cause.
+        if (verdict.IsHostRuleOf(input.Node.Name) && node.Id == input.Node.NodeId && !verdict.Leg!.IsTunnelled)
             return Blocked($"TCP {number}", verdict.Evidence, verdict.Cause!.Remedy);
         return Check.Diagnose(number, $"published port {number} of service {service.Name} " +
                 $"{(outcome == SendOutcome.Refused ? "refuses connections" : "does not answer")} at {nodes}",
