@@ -65,6 +65,7 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(ReloadReport))]
 [JsonSerializable(typeof(TokenBody))]
 [JsonSerializable(typeof(TokenCreateRequest))]
+[JsonSerializable(typeof(TokenUpdateRequest))]
 [JsonSerializable(typeof(TokenRoleRequest))]
 [JsonSerializable(typeof(TokenRoleResponse))]
 [JsonSerializable(typeof(TokenInfo))]

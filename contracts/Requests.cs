@@ -375,7 +375,11 @@ public sealed record TokenCreateRequest
 
     /// <summary>It lets one node in, once.</summary>
     public bool Once { get; init; }
+    public Dictionary<string, string>? Labels { get; init; }
 }
+
+/// <param name="Labels">Replace the token's labels; null leaves them as they are.</param>
+public sealed record TokenUpdateRequest(Dictionary<string, string>? Labels = null);
 
 /// <summary>A join token as managers know it: its secret is shown once, when it is made.</summary>
 public sealed record TokenInfo
@@ -395,6 +399,9 @@ public sealed record TokenInfo
 
     /// <summary>usable, expired or used.</summary>
     public string State { get; set; } = "usable";
+
+    /// <summary>Null: none.</summary>
+    public IReadOnlyDictionary<string, string>? Labels { get; init; }
 
     /// <summary>In the answer to its creation only.</summary>
     public string? Token { get; init; }

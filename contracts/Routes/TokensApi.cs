@@ -15,6 +15,12 @@ public static class TokensApi
     public static readonly ApiOperation<NoBody, List<TokenInfo>> List = new("GET", "/v1/tokens/list", Access.Manage,
         "List join tokens without their secrets");
 
+    public static readonly ApiOperation<NoBody, TokenInfo> Inspect = new("GET", "/v1/tokens/{id}", Access.Manage,
+        "Show a join token without its secret");
+
+    public static readonly ApiOperation<TokenUpdateRequest, TokenInfo> Update = new("PATCH", "/v1/tokens/{id}", Access.Manage,
+        "Change the labels of an additional join token");
+
     public static readonly ApiOperation<NoBody, TokenInfo> Revoke = new("DELETE", "/v1/tokens/{id}", Access.Manage,
         "Revoke an additional join token");
 

@@ -34,7 +34,8 @@ internal sealed record TokenRecord(string Generation, byte[] Hash, long Version 
 
 /// <param name="Hash">As of <see cref="TokenRecord"/>.</param>
 internal sealed record FurtherToken(string Id, NodeRole Role, byte[] Hash, long ExpiresAtUnixMs, bool Once, string? UsedBy = null,
-    long? CreatedAtUnixMs = null);
+    long? CreatedAtUnixMs = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] IReadOnlyDictionary<string, string>? Labels = null);
 
 internal sealed record TokensRecord(TokenRecord Worker, TokenRecord Manager, IReadOnlyList<FurtherToken>? Further = null)
 {
@@ -153,7 +154,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
         var token = new FurtherToken(
             RandomNumberGenerator.GetHexString(8, lowercase: true), request.Role, JoinToken.Hash(request.Role, secret),
             (time.GetUtcNow() + TimeSpan.FromSeconds(request.TtlSeconds == 0 ? 3600 : request.TtlSeconds)).ToUnixTimeMilliseconds(),
-            request.Once, CreatedAtUnixMs: time.GetUtcNow().ToUnixTimeMilliseconds());
+            request.Once, CreatedAtUnixMs: time.GetUtcNow().ToUnixTimeMilliseconds(), Labels: LabelsOf(request.Labels));
         await ChangeTokensAsync(tokens => tokens with { Further = [.. Further(tokens), token] }, cancel);
         return Info(token) with { Token = new JoinToken(authority.Fingerprint, secret).ToString() };
     }
@@ -168,6 +169,21 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             new TokenInfo { Id = "manager", Role = NodeRole.Manager },
             .. Further(tokens).Select(Info),
         ];
+    }
+
+    public async Task<TokenInfo> UpdateTokenAsync(string id, TokenUpdateRequest request, CancellationToken cancel = default)
+    {
+        if (id is "worker" or "manager")
+            throw Refuse.Invalid("invalid-label", "id", id, "a role's permanent token has no labels",
+                $"make a token with 'overlaynet token create --label KEY=VALUE {id}'");
+        FurtherToken? updated = null;
+        await ChangeTokensAsync(tokens =>
+        {
+            var found = Further(tokens).FirstOrDefault(t => t.Id == id) ?? throw Refuse.NotFound("token", id);
+            updated = request.Labels is null ? found : found with { Labels = LabelsOf(request.Labels) };
+            return tokens with { Further = [.. Further(tokens).Select(t => t.Id == id ? updated : t)] };
+        }, cancel);
+        return Info(updated!);
     }
 
     /// <summary>Ends a further token at once. The two that do not end by themselves are rotated instead.</summary>
@@ -259,6 +275,9 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
 
     private static IReadOnlyList<FurtherToken> Further(TokensRecord tokens) => tokens.Further ?? [];
 
+    private static IReadOnlyDictionary<string, string>? LabelsOf(Dictionary<string, string>? labels) =>
+        labels is { Count: > 0 } ? Names.UserLabels(labels) : null;
+
     private long NextVersion(TokenRecord token) => Math.Max(token.Version + 1, time.GetUtcNow().ToUnixTimeMilliseconds());
 
     private bool IsOver(FurtherToken token) => token.ExpiresAtUnixMs <= time.GetUtcNow().ToUnixTimeMilliseconds();
@@ -270,6 +289,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
         ExpiresAt = DateTimeOffset.FromUnixTimeMilliseconds(token.ExpiresAtUnixMs),
         Once = token.Once,
         UsedBy = token.UsedBy,
+        Labels = token.Labels,
         State = token.UsedBy is not null ? "used" : IsOver(token) ? "expired" : "usable",
     };
 

@@ -74,6 +74,12 @@ public sealed class IdentityTests
         var once = (string)nodes[0].CliJson("token", "create", "--once", "worker")["token"]!;
         var brief = (string)nodes[0].CliJson("token", "create", "--ttl", "1", "worker")["token"]!;
         var revoked = nodes[0].CliJson("token", "create", "worker");
+        var labelled = (string)nodes[0].CliJson("token", "create", "--label", "rack=a", "--label", "by=ci", "worker")["id"]!;
+        nodes[0].Cli("token", "update", "--label-add", "rack=b", "--label-rm", "by", labelled);
+        nodes[0].Cli("token", "rotate", "manager");
+        Assert.Equal(labelled, nodes[0].Cli("token", "ls", "-q", "--filter", "label=rack=b").Text);
+        Assert.Equal("""{"rack":"b"}""", nodes[0].CliJson("token", "inspect", labelled)[0]!["labels"]!.ToJsonString());
+        Assert.Equal(2, nodes[0].TryCli("token", "update", "--label-add", "rack=b", "worker").ExitCode);
         nodes[1].Cli("token", "revoke", (string)revoked["id"]!);
         Assert.Contains(nodes[0].CliJson("token", "ls").AsArray(), t => (bool)t!["once"]! && (string)t["state"]! == "usable");
         await Task.Delay(1500);

@@ -2,6 +2,7 @@ using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Lists;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -15,7 +16,7 @@ internal static class TokenCommand
     public static Command Create(Shell shell) => new CliCommand("token", "Manage the tokens that new nodes use to join the cluster.",
         "token show", "token rotate worker", "token create --once worker")
     {
-        Show(shell), Rotate(shell), Further(shell), List(shell), Revoke(shell),
+        Show(shell), Rotate(shell), Further(shell), List(shell), Inspect(shell), Update(shell), Revoke(shell),
     };
 
     private static CliCommand Show(Shell shell)
@@ -25,7 +26,6 @@ internal static class TokenCommand
         var command = new CliCommand("show",
             "Show the join tokens and the command to join with each token.", "token show", "token show --quiet worker") { role,
             quiet };
-        command.Aliases.Add("inspect");
         command.Validators.Add(result =>
         {
             if (result.GetValue(quiet) && result.GetValue(role) is null)
@@ -57,8 +57,9 @@ internal static class TokenCommand
         var role = Role("Role of the nodes that join with the token: worker or manager.", ArgumentArity.ExactlyOne);
         var ttl = new DurationOption("--ttl", new("1s", "366d") { WholeSeconds = true }, "Lifetime of the token. Default: 1h.");
         var once = new Option<bool>("--once") { Description = "Make the token single-use: only one node can join with it." };
+        var labels = Inputs.Labels();
         var command = new CliCommand("create", "Create a temporary join token. The token is displayed only once.",
-            "token create worker", "token create --once --ttl 10m manager") { role, ttl, once };
+            "token create worker", "token create --once --ttl 10m manager") { role, ttl, once, labels };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var body = await api.SendAsync(TokensApi.Create, new TokenCreateRequest
@@ -66,6 +67,7 @@ internal static class TokenCommand
                 Role = parsed.GetValue(role) == "manager" ? NodeRole.Manager : NodeRole.Worker,
                 TtlSeconds = (long)(ttl.ValueIn(parsed)?.TotalSeconds ?? 0),
                 Once = parsed.GetValue(once),
+                Labels = Inputs.LabelsOf(parsed.GetValue(labels)),
             }, cancellation);
             var output = parsed.InvocationConfiguration.Output;
             if (shell.WantsJson(parsed))
@@ -84,7 +86,7 @@ internal static class TokenCommand
     private static CliCommand List(Shell shell)
     {
         var command = new CliCommand("ls", "List join tokens without their secrets.", "token ls");
-        var options = new ListOptions(shell, command, hasLabels: false, "ID", "ROLE", "STATE", "EXPIRES", "ONCE", "USED BY");
+        var options = new ListOptions(shell, command, hasLabels: true, "ID", "ROLE", "STATE", "EXPIRES", "ONCE", "USED BY");
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var body = await api.SendAsync(TokensApi.List, cancellation);
@@ -93,13 +95,38 @@ internal static class TokenCommand
         return command;
     }
 
-    private static ListRow Row(TokenInfo token) => new(null, token.Id, Text.Word(token.Role), token.State,
+    private static ListRow Row(TokenInfo token) => new(LabelsOf(token), token.Id, Text.Word(token.Role), token.State,
         token.ExpiresAt is { } at ? $"{at.ToLocalTime():yyyy-MM-dd HH:mm:ss}" : "when rotated", token.Once ? "yes" : "no",
         Text.Or(token.UsedBy ?? ""));
 
+    private static IReadOnlyDictionary<string, string> LabelsOf(TokenInfo token) => token.Labels ?? new Dictionary<string, string>();
+
+    private static CliCommand Inspect(Shell shell)
+    {
+        var command = Objects.Inspect(shell, "join token", TokensApi.List, TokensApi.Inspect, "token inspect 1a2b3c4d");
+        command.Arguments[0].Description = "IDs of one or more join tokens, as shown by 'overlaynet token ls'.";
+        return command;
+    }
+
+    private static CliCommand Update(Shell shell)
+    {
+        var id = Id();
+        var command = new CliCommand("update", "Change the labels of a temporary join token.",
+            "token update --label-add rack=b4 1a2b3c4d") { id };
+        var lists = new ListFlags<TokenInfo, TokenUpdateRequest>(shell, command,
+            [EditableList.OfLabels<TokenInfo, TokenUpdateRequest>(LabelsOf, (_, all) => new(all))]);
+        Objects.RequireChange(command, "give --label-add or --label-rm");
+        shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed, await lists.UpdateAsync(parsed, api,
+            TokensApi.Inspect.For(parsed.GetValue(id)!), TokensApi.Update.For(parsed.GetValue(id)!), () => new(), cancellation),
+            OverlayNetJson.Default.TokenInfo, token => token.Id));
+        return command;
+    }
+
+    private static Argument<string> Id() => new("ID") { Description = "ID of a temporary join token, as shown by 'overlaynet token ls'." };
+
     private static CliCommand Revoke(Shell shell)
     {
-        var id = new Argument<string>("ID") { Description = "ID of a temporary join token, as shown by 'overlaynet token ls'." };
+        var id = Id();
         var command = new CliCommand("revoke",
             "Revoke a temporary join token. Nodes that have already joined are not affected.", "token revoke 1a2b3c4d") { id };
         shell.Action(command, async (parsed, api, cancellation) =>

@@ -20,17 +20,20 @@ internal static class TunnelCommands
 
     private static CliCommand List(Shell shell)
     {
-        var command = new CliCommand("ls", "List this node's WireGuard peers.", "tunnel ls") { Aliases = { "list" } };
-        shell.Read(command, _ => DaemonApi.Tunnel, (parsed, body) =>
+        var command = new CliCommand("ls", "List this node's WireGuard peers.", "tunnel ls");
+        var options = new ListOptions(shell, command, hasLabels: false, "NODE", "ENDPOINT", "HANDSHAKE", "RECEIVED", "SENT", "KEY")
+        { JsonRows = ("peers", "node") };
+        shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var table = new Table("NODE", "ENDPOINT", "HANDSHAKE", "RECEIVED", "SENT", "KEY");
-            foreach (var peer in ApiClient.Parse(body, OverlayNetJson.Default.TunnelReport).Peers)
-                table.Add(peer.Node, peer.Endpoint, peer.HandshakeAgeSeconds is { } age ? $"{Text.Number(age)} s ago" : "never",
-                    Text.Number(peer.ReceivedBytes), Text.Number(peer.SentBytes), peer.PublicKey);
-            table.Write(parsed.InvocationConfiguration.Output);
+            var body = await api.SendAsync(DaemonApi.Tunnel, cancellation);
+            await options.WriteAsync(parsed, body, () => ApiClient.Parse(body, OverlayNetJson.Default.TunnelReport).Peers.Select(Row));
         });
         return command;
     }
+
+    private static ListRow Row(TunnelPeerReport peer) => new(null, peer.Node, peer.Endpoint,
+        peer.HandshakeAgeSeconds is { } age ? $"{Text.Number(age)} s ago" : "never", Text.Number(peer.ReceivedBytes),
+        Text.Number(peer.SentBytes), peer.PublicKey);
 
     private static CliCommand Rotate(Shell shell)
     {

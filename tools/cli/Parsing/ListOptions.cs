@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Parsing;
@@ -34,6 +35,9 @@ internal sealed class ListOptions
         });
     }
 
+    /// <summary>If the daemon sends an object and not an array: its property with the rows, and theirs with the first column.</summary>
+    public (string Array, string Key)? JsonRows { get; init; }
+
     private bool HasIds => _fields[0] == "ID";
 
     public bool IsFiltered(ParseResult parsed) => _filter.IsGiven(parsed);
@@ -42,7 +46,7 @@ internal sealed class ListOptions
     public bool IsForScripts(ParseResult parsed) => parsed.GetValue(_quiet) || parsed.GetValue(_format) is not null;
 
     /// <summary>Prints the rows that pass the filter or, with <c>--json</c>, their objects as the daemon sent them.</summary>
-    /// <param name="body">The daemon's array.</param>
+    /// <param name="body">The daemon's answer.</param>
     /// <param name="rows">Not called for unfiltered JSON.</param>
     /// <exception cref="CommandFailure">The format is not understood.</exception>
     public async Task WriteAsync(ParseResult parsed, byte[] body, Func<Task<IEnumerable<ListRow>>> rows)
@@ -68,10 +72,10 @@ internal sealed class ListOptions
 
     private byte[] Select(byte[] body, HashSet<string> keys)
     {
-        using var objects = JsonDocument.Parse(body);
-        var selected = objects.RootElement.EnumerateArray()
-            .Where(one => keys.Contains(one.GetProperty(HasIds ? "id" : "name").GetString()!));
-        return Encoding.UTF8.GetBytes($"[{string.Join(',', selected.Select(one => one.GetRawText()))}]");
+        var root = JsonNode.Parse(body)!;
+        var (rows, key) = JsonRows is { } nested ? (root[nested.Array]!, nested.Key) : (root, HasIds ? "id" : "name");
+        rows.AsArray().RemoveAll(row => !keys.Contains((string)row![key]!));
+        return Encoding.UTF8.GetBytes(root.ToJsonString());
     }
 
     private void Write(TextWriter output, List<string[]> rows, string? format)

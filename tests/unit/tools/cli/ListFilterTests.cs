@@ -51,10 +51,24 @@ public sealed class ListFilterTests
         Assert.Single(JsonNode.Parse((await daemon.Run("peer", "ls", "--json", "--filter", "name=west")).Output)!.AsArray());
     }
 
+    [Fact]
+    public async Task Tunnels_are_selected_within_their_report()
+    {
+        await using var daemon = (await FakeDaemon.Start()).On("GET /v1/tunnel", """
+            {"generation":2,"userspace":false,"peers":[
+             {"node":"a","publicKey":"k","endpoint":"192.0.2.1:7374","connected":true,"handshakeAgeSeconds":3},
+             {"node":"b","publicKey":"l","endpoint":"192.0.2.2:7374","connected":false}]}
+            """);
+
+        Assert.Equal("b\n", (await daemon.Run("tunnel", "ls", "-q", "--filter", "handshake=never")).Output);
+        var report = JsonNode.Parse((await daemon.Run("tunnel", "ls", "--json", "--filter", "node=a")).Output)!;
+        Assert.Equal((2, "k"), ((int)report["generation"]!, (string)Assert.Single(report["peers"]!.AsArray())!["publicKey"]!));
+    }
+
     [Theory]
     [InlineData("network ls --filter colour=red", "keys label, id, name, vni")]
     [InlineData("service ls --filter web", "--filter 'web'")]
-    [InlineData("token ls --filter label=a", "keys id, role")]
+    [InlineData("tunnel ls --filter label=a", "keys node, endpoint")]
     [InlineData("node ls --managers --filter name=a", "role=manager")]
     public async Task A_filter_that_cannot_apply_is_refused(string command, string says)
     {
