@@ -83,7 +83,7 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
     /// <see cref="StoredState"/> combined with <see cref="Runtime"/>, which can only take traffic away. A stopping or paused container is
     /// draining, so that its open connections go on.
     /// </summary>
-    public EndpointState State => ObservedState ?? Combine(StoredState, Runtime);
+    public EndpointState State => IsMisplaced ? EndpointState.Maintenance : ObservedState ?? Combine(StoredState, Runtime);
     public long StateSinceUnixMs => further?.State == StoredState ? further.StateSinceUnixMs : endpoint.StateSinceUnixMs;
     public int RampEighths => further?.RampEighths ?? endpoint.RampEighths;
 
@@ -111,8 +111,24 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
     public bool IsCandidate => Weight > 0 && !IsNodeDrained && (IsPassing || IsFailing)
         && Runtime is RuntimeState.Running or RuntimeState.Unhealthy && (Remote is null || State != EndpointState.Unreachable);
 
-    /// <summary>An operator has taken it out of service: drained, in maintenance, at weight 0 or on a drained node.</summary>
-    public bool IsDrained => Weight == 0 || IsNodeDrained || StoredState is EndpointState.Draining or EndpointState.Maintenance;
+    /// <summary>An operator has taken it out of service: drained, in maintenance, at weight 0, misplaced or on a drained node.</summary>
+    public bool IsDrained =>
+        Weight == 0 || IsNodeDrained || IsMisplaced || StoredState is EndpointState.Draining or EndpointState.Maintenance;
+
+    /// <summary>Its node is not among <see cref="Service.Nodes"/>. Only the backends of <see cref="ServiceBackends"/> know this.</summary>
+    public bool IsMisplaced { get; private init; }
+
+    /// <summary>Only its runtime's report that it is starting keeps traffic from it.</summary>
+    public bool IsWarmingUp =>
+        !IsDrained && State == EndpointState.Starting && StoredState is EndpointState.Healthy or EndpointState.Recovering;
+
+    /// <summary>Its connections have no deadline, because its server is stopping or about to, and ends them itself.</summary>
+    public bool KeepsConnections => !IsMisplaced && !IsNodeDrained && StoredState switch
+    {
+        EndpointState.Draining => endpoint.KeepsConnections,
+        EndpointState.Maintenance => false,
+        _ => Runtime == RuntimeState.Stopping,
+    };
 
     private EndpointState? ObservedState { get; init; }
 
@@ -146,10 +162,16 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
             Remote = Remote,
             NodeName = NodeName,
             Checks = Checks,
+            IsMisplaced = IsMisplaced,
             Path = path,
             ObservedState = state,
             Runtime = state is null ? Runtime : RuntimeState.Running,
         };
+
+    /// <summary>The backend with <see cref="IsMisplaced"/> set for its service.</summary>
+    public Backend PlacedIn(Service service) => Origin != BackendOrigin.Container || service.Nodes?.Contains(NodeName) != false
+        ? this
+        : new(endpoint, node, further) { IsMisplaced = true };
 
     /// <summary>Whether it has an address of the family and listens there.</summary>
     public bool Serves(AddressFamily family) => family == AddressFamily.InterNetwork

@@ -36,6 +36,9 @@ public sealed record HealthRecord
     /// </summary>
     public string? LastBackend { get; init; }
 
+    /// <summary>Since when a service has had fewer backends than <see cref="Service.Replicas"/>; null: it has enough.</summary>
+    public long? TooFewSinceUnixMs { get; init; }
+
     public static string IdOf(string kind, string objectId) => $"{kind}/{objectId}";
 }
 
@@ -115,6 +118,12 @@ public sealed record NodeObservations
     /// <summary>Those of <see cref="BrokenPaths"/> that still pass small packets.</summary>
     public IReadOnlyList<string>? SmallPacketPaths { get; init; }
 
+    /// <summary>For each container that keeps restarting, and each of its services: the service's id, a space and its name.</summary>
+    public IReadOnlyList<string>? RestartingContainers { get; init; }
+
+    /// <summary>Ids of the services of containers that have just ended by themselves, with exit code 0.</summary>
+    public IReadOnlyList<string>? FinishedJobs { get; init; }
+
     /// <summary>Encrypted networks share one tunnel between two nodes, and the others share another.</summary>
     public static string PathTo(string nodeId, Network network) => PathTo(nodeId, network.Encrypted);
 
@@ -128,7 +137,8 @@ public sealed record NodeObservations
         && AreEqual(HeldVips, other.HeldVips) && AreEqual(HeardVips, other.HeardVips) && AreEqual(BrokenPaths, other.BrokenPaths)
         && AreEqual(UnreachablePeerNodes, other.UnreachablePeerNodes) && AreEqual(FailingBackends, other.FailingBackends)
         && AreEqual(SilentVips, other.SilentVips) && AreEqual(SmallPacketPaths, other.SmallPacketPaths)
-        && AreEqual(UnansweredVips, other.UnansweredVips) && AreEqual(ContestedVips, other.ContestedVips);
+        && AreEqual(UnansweredVips, other.UnansweredVips) && AreEqual(ContestedVips, other.ContestedVips)
+        && AreEqual(RestartingContainers, other.RestartingContainers) && AreEqual(FinishedJobs, other.FinishedJobs);
 
     public override int GetHashCode() => Starting.GetHashCode();
 

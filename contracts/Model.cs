@@ -280,6 +280,10 @@ public sealed record Endpoint
     /// <summary>Since when it is in <see cref="State"/>, by the manager's clock; 0: from before this was recorded.</summary>
     public long StateSinceUnixMs { get; init; }
 
+    /// <summary>It is drained for a rollout, which cuts no connection at the drain timeout.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool KeepsConnections { get; init; }
+
     /// <summary>While recovering: how many eighths of its weight it has, 2-7; otherwise 0.</summary>
     public int RampEighths { get; init; }
 

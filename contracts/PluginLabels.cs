@@ -3,6 +3,9 @@ namespace OverlayNet.Contracts;
 /// <summary>Endpoint labels that the netavark plugin sets and the daemon reads.</summary>
 public static class PluginLabels
 {
+    /// <summary>On an endpoint: the ID of its Docker container.</summary>
+    public const string DockerContainer = "overlaynet.docker.container";
+
     /// <summary>The container's id.</summary>
     public const string NetavarkContainer = "overlaynet.netavark.container";
 

@@ -204,6 +204,10 @@ public sealed record BackendReport
     /// <summary>Why it stays in use although a check fails, or why all are used; null: nothing is held.</summary>
     public string? Held { get; init; }
 
+    /// <summary>Its node is not one of the service's nodes, so its state is maintenance.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Misplaced { get; init; }
+
     /// <summary>By the reachability table of the node that answers; null: it has found no fault.</summary>
     public PathState? Path { get; init; }
 

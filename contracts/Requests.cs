@@ -125,6 +125,9 @@ public sealed record EndpointUpdateRequest
 
     /// <summary>Refuse the update if one of the endpoint's services has no healthy backend on another node.</summary>
     public bool? UnlessLast { get; init; }
+
+    /// <summary>With the state draining: open connections go on after the drain timeout.</summary>
+    public bool? KeepConnections { get; init; }
     public int? Weight { get; init; }
     public string? Name { get; init; }
 

@@ -14,6 +14,7 @@ public sealed class ServiceBackends
     private static readonly AddressFamily[] Families = [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6];
 
     private readonly PathState _bestPath;
+    private readonly bool _servesStarting;
 
     private ServiceBackends(Service service, List<Backend> all)
     {
@@ -27,6 +28,7 @@ public sealed class ServiceBackends
         if (panic || passing == 0)
             ActiveRemote = all.Find(backend => backend is { Remote: { } remote, IsCandidate: true } && !(panic && remote.Panic))?.Remote;
         InPanic = ActiveRemote?.Panic ?? panic;
+        _servesStarting = service.ServeStarting && passing == 0 && !InPanic && ActiveRemote is null;
         if (all.Exists(backend => backend.Path != PathState.Up))
             _bestPath = all.Where(IsInRotation).Select(backend => backend.Path).DefaultIfEmpty().Min();
     }
@@ -67,7 +69,7 @@ public sealed class ServiceBackends
 
     /// <param name="own">The service's containers and external backends.</param>
     public static ServiceBackends Of(Service service, IEnumerable<Backend> own, IEnumerable<Peer>? peers, IPeerRoutes? routes = null) =>
-        new(service, [.. own, .. PeerBackends.Of(service, peers, routes)]);
+        new(service, [.. own.Select(backend => backend.PlacedIn(service)), .. PeerBackends.Of(service, peers, routes)]);
 
     /// <summary>For a snapshot without indexes: scans all endpoints.</summary>
     public static ServiceBackends Of(RegistrySnapshot snapshot, Service service) =>
@@ -156,8 +158,9 @@ public sealed class ServiceBackends
 
     private bool IsUsable(Backend backend) => backend.Path <= _bestPath && IsInRotation(backend);
 
-    private bool IsInRotation(Backend backend) =>
-        backend.IsCandidate && ReferenceEquals(backend.Remote, ActiveRemote) && (backend.IsPassing || InPanic);
+    private bool IsInRotation(Backend backend) => _servesStarting
+        ? backend.IsWarmingUp
+        : backend.IsCandidate && ReferenceEquals(backend.Remote, ActiveRemote) && (backend.IsPassing || InPanic);
 
     private bool IsOnOtherNode(Backend backend) =>
         OnlyNodeId is not null && (backend.Origin == BackendOrigin.Container || Service.PreferLocal)

@@ -136,6 +136,17 @@ public sealed record Service
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool PreferLocal { get; init; }
 
+    /// <summary>With fewer backends, the service is degraded; 0: any number will do.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int Replicas { get; init; }
+
+    /// <summary>The nodes whose containers get traffic; null: all. Names, so that a host that joins again is still meant.</summary>
+    public IReadOnlyList<string>? Nodes { get; init; }
+
+    /// <summary>While there is no other backend, containers get traffic before their HEALTHCHECK has passed.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool ServeStarting { get; init; }
+
     /// <summary>What is asked of endpoints before they get traffic; null: nothing, being attached is enough.</summary>
     public HealthCheck? Health { get; init; }
 
@@ -191,6 +202,9 @@ public abstract record ServiceSpec
     public PublishPolicy? PublishPolicy { get; set; }
     public List<string>? AllowFrom { get; set; }
     public bool? PreferLocal { get; set; }
+    public int? Replicas { get; set; }
+    public List<string>? Nodes { get; set; }
+    public bool? ServeStarting { get; set; }
     public int? DrainSeconds { get; set; }
     public int? SlowStartSeconds { get; set; }
 

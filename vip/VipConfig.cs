@@ -205,8 +205,14 @@ public sealed record RealServer
     /// <summary>The address family in which it gets no new flows, whatever its weight; null: it serves both.</summary>
     public AddressFamily? Skips { get; init; }
 
+    /// <summary>At weight 0 its server ends its flows itself. Unlike a standby, it keeps its UDP flows too.</summary>
+    public bool KeepsFlows { get; init; }
+
+    /// <summary>It is being taken out of service, so somebody may wait for its flows to end.</summary>
+    public bool IsLeaving => Weight <= 0 && !Standby;
+
     /// <summary>Its flows end at the service's deadline.</summary>
-    public bool Drains => Weight <= 0 && !Standby;
+    public bool Drains => IsLeaving && !KeepsFlows;
 
     /// <summary>The endpoint lives on this node.</summary>
     public bool Local { get; init; }

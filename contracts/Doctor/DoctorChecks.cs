@@ -122,6 +122,9 @@ public static class DoctorChecks
     public static readonly DoctorCheck ServiceBackend = Warning("service.backend");
     public static readonly DoctorCheck ServiceDown = Error("service.down");
     public static readonly DoctorCheck ServicePath = Warning("service.path");
+    public static readonly DoctorCheck ServicePlacement = Error("service.placement");
+    public static readonly DoctorCheck ServiceReplicas = Warning("service.replicas");
+    public static readonly DoctorCheck ServiceRestarting = Warning("service.restarting");
     public static readonly DoctorCheck StateDisk = Error("state.disk");
     public static readonly DoctorCheck StateSlowDisk = Error("state.slow-disk");
     public static readonly DoctorCheck StateSnapshot = Error("state.snapshot");

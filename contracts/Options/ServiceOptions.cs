@@ -10,6 +10,11 @@ public static class ServiceOptions
     /// <summary>Of --allow-from.</summary>
     public const int MaxAllowedSubnets = 1024, MaxBackends = 256, MaxAliases = 1024, MaxPorts = 4096;
 
+    public const int MaxReplicas = 100_000;
+
+    /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows --replicas, --node and --serve-starting.</summary>
+    public const string PlacementFeature = "placement";
+
     /// <summary>Of --lost-after and --stop-on-client-after. With less, a missed heartbeat or an election would trigger them.</summary>
     public static DurationRange DisconnectTime { get; } = new("10s", "366d") { WholeSeconds = true, AllowsZero = true };
 
@@ -87,6 +92,17 @@ public static class ServiceOptions
             "Send clients to the healthy backends on their own node, and to other nodes only when there is none; --prefer-local=false " +
             "turns this off.")
             .Stored((Service service) => service.PreferLocal, (service, value) => service with { PreferLocal = value }),
+        new SpecOption("--replicas", nameof(ServiceSpec.Replicas), Number,
+            "Number of backends to expect. With fewer for over a minute, the service is degraded. This starts no container; 0 turns it off.")
+        { ValueName = "COUNT", Range = (0, MaxReplicas) }
+            .Stored((Service service) => service.Replicas, (service, value) => service with { Replicas = value }),
+        new SpecOption("--node", nameof(ServiceSpec.Nodes), List,
+            "Node that the service's containers may run on. A container on another node gets no traffic, and is reported as an error.")
+        { Default = "all nodes" }.Stored((Service service) => (service.Nodes ?? []).ToList()),
+        new SpecOption("--serve-starting", nameof(ServiceSpec.ServeStarting), Switch,
+            "While the service has no other backend, send traffic to containers whose HEALTHCHECK has not passed yet, as Compose does; " +
+            "--serve-starting=false turns this off.")
+            .Stored((Service service) => service.ServeStarting, (service, value) => service with { ServeStarting = value }),
         new SpecOption("--drain", nameof(ServiceSpec.DrainSeconds), Seconds,
             "Drain timeout: how long to wait for a drained backend's open connections to end.")
         { Range = (0, 86400) }

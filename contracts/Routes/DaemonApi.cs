@@ -64,6 +64,10 @@ public static class DaemonApi
     public static readonly ApiOperation<NoBody, TunnelReport> Tunnel = new("GET", "/v1/tunnel", Access.Local,
         "Show this node's WireGuard tunnel and its peers");
 
+    public static readonly ApiOperation<ProjectQuery, List<ProjectHost>> ComposeProject = new("POST", "/v1/compose/find", Access.Local,
+        "Find the containers and volumes of a Compose project on all nodes")
+    { Quiet = true };
+
     public static readonly ApiOperation<NoBody, WatchMessage> CachedState = new("GET", "/v1/cached-state", Access.Local,
         "Stream the cluster state that this node uses, whole after each change, as JSON lines")
     { ContentType = ContentTypes.JsonLines };

@@ -47,6 +47,10 @@ public static class NodeToNodeApi
         new("GET", "/v1/peer/docker-containers/{network}", Access.Manage,
             "List this node's Docker containers, running or stopped, that are connected to a network");
 
+    public static readonly ApiOperation<ProjectQuery, ProjectHost> ComposeProject = new("POST", "/v1/peer/compose", Access.Read,
+        "Find the containers and volumes of a Compose project on this node")
+    { Quiet = true, AllowsUnknownFields = true };
+
     public static readonly ApiOperation<NoBody, ManagersView> ManagersView = new("GET", "/v1/peer/cluster", Access.Anyone,
         "Say where the managers are");
 

@@ -65,7 +65,7 @@ internal static class IngressViews
             // deadline, but loses its UDP flows at once, as a failed one does.
             RealServers = publication.UsesOnlyLocalBackends
                 ? [.. service.RealServers.Select(server => server.Local ? server
-                    : server.Drains ? server with { Failed = true }
+                    : server.IsLeaving ? server with { Failed = true }
                     : server with { Weight = 0, Standby = true })]
                 : service.RealServers,
         };

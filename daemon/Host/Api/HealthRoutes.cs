@@ -58,6 +58,7 @@ internal static class HealthRoutes
             Held = backends.IsForced(backend)
                 ? "panic mode: too few backends pass their health checks, so all backends receive traffic"
                 : views?.Held(backend.Id),
+            Misplaced = backend.IsMisplaced,
             Path = backend.Path == PathState.Up ? null : backend.Path,
             MissingIpVersion = backend.MissingIpVersion == 0 ? null : backend.MissingIpVersion,
         })];

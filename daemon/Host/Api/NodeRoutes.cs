@@ -61,6 +61,8 @@ internal static class NodeRoutes
         DaemonApi.Doctor.Answer(_ => daemon.Doctor()),
         DaemonApi.Firewall.Answer(_ => daemon.Firewall()),
         DaemonApi.Tunnel.Answer(_ => daemon.Services.Tunnel.Report()),
+        DaemonApi.ComposeProject.Answer((call, query) => daemon.Services.Projects.OnAllNodesAsync(query, call.Aborted))
+            .After(_ => daemon.RequireMember()),
         PeeringApi.List.Answer(_ => daemon.Services.Peers.Reports()),
         DaemonApi.CachedState.Handle(call => CachedStateStream.AnswerAsync(call, daemon)),
         DaemonApi.Downgrade.Answer(_ => NewCapabilities.Obstacles(NewCapabilities.All,

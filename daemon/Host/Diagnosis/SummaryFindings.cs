@@ -16,7 +16,9 @@ internal static class SummaryFindings
         where entry.State != HealthState.Ok && (now - entry.Since)?.Duration() >= DelayOf(entry)
         select new Finding
         {
-            Severity = entry.State == HealthState.Down && !summary.Stale ? Severity.Error : Severity.Warning,
+            Severity = (entry.State == HealthState.Down || entry.Check == DoctorChecks.ServicePlacement.Id) && !summary.Stale
+                ? Severity.Error
+                : Severity.Warning,
             Check = entry.Check ?? DoctorChecks.HealthUnknown.Id,
             Object = entry.Name,
             Message = $"{(entry.Kind == HealthEntry.Vip ? "floating VIP" : entry.Kind)} {entry.Name} is " +
@@ -38,12 +40,19 @@ internal static class SummaryFindings
     {
         { Check: null } => MaxUnknown,
         { Kind: HealthEntry.Service, State: HealthState.Down } => TimeSpan.Zero,
+        // Each restart may change the service's state.
+        _ when entry.Check == DoctorChecks.ServiceRestarting.Id || entry.Check == DoctorChecks.ServicePlacement.Id => TimeSpan.Zero,
         _ => Transient,
     };
 
     private static string RemedyOf(HealthEntry entry) => entry.Kind switch
     {
         _ when entry.Check == DoctorChecks.ServicePath.Id => "run 'overlaynet doctor' on those nodes",
+        _ when entry.Check == DoctorChecks.ServiceRestarting.Id => "read the container's log on its node, with 'docker logs NAME'",
+        _ when entry.Check == DoctorChecks.ServicePlacement.Id => "remove those containers; if the service's data has moved to their " +
+            $"node, run 'overlaynet service update --network {entry.Network} --node NODE {entry.Name}'",
+        _ when entry.Check == DoctorChecks.ServiceReplicas.Id => "start the missing containers, for example with 'overlaynet compose " +
+            $"up', or run 'overlaynet service update --network {entry.Network} --replicas COUNT {entry.Name}'",
         HealthEntry.Service => $"see 'overlaynet service backends --network {entry.Network} {entry.Name}' and 'overlaynet events " +
             "--cluster'; then start the servers" +
             (entry.State == HealthState.Down ? ", or remove the service if it is no longer needed" : ""),

@@ -20,6 +20,7 @@ internal sealed class IntegrationsNode(NodeAgent agent) : IRuntimeNode, IConsulN
     public IBackendChecks Health => agent.Health;
     public Attachments Attachments => agent.Attachments;
     public LocalEndpoints Endpoints => agent.Endpoints;
+    public ContainerExits Exits => agent.Observations.Exits;
     public EventLog Events => agent.Local.Events;
     public IPAddress Address => agent.Local.Membership.Address;
     public Snapshot Listed => agent.Journal.Listed;

@@ -89,8 +89,8 @@ internal static class LocalApi
         context.Response.ContentType = response.Content.Headers.ContentType?.ToString();
         foreach (var name in (string[])[Protocol.RevisionHeader, Protocol.ReadHeader, "ETag", "Warning"])
         {
-            if (response.Headers.TryGetValues(name, out var values))
-                context.Response.Headers.Append(name, values.ToArray());
+            // These describe the manager's answer, so they replace this node's.
+            context.Response.Headers[name] = response.Headers.TryGetValues(name, out var values) ? values.ToArray() : [];
         }
         await response.Content.CopyToAsync(context.Response.Body, context.RequestAborted);
     }

@@ -76,6 +76,7 @@ internal sealed partial class Member : IAsyncDisposable
         var client = new RegistryClient(_http, selector, time, session) { Known = () => Agent!.Follower.Committed };
         Agent = new NodeAgent(options, identity.Membership, client, events, time, loggers, _nodeHttp, _identity);
         Integrations = new IntegrationsNode(Agent);
+        Projects = new ProjectInventory(Agent.Follower, () => Docker?.Api, _nodeHttp);
         Reports = new MemberReports(this, options);
         Consul = new ConsulRuntime(Integrations, options, time);
         Agent.Follower.Twin = () => Registry?.Current;
@@ -109,6 +110,8 @@ internal sealed partial class Member : IAsyncDisposable
 
     /// <summary>Null on a worker.</summary>
     public ManagerPart? Manager => _manager;
+
+    public ProjectInventory Projects { get; }
 
     /// <summary>What the registry's routes work on: the registry itself, or the agent's copy.</summary>
     public ManagerApiServices Services => _manager is null ? _copy with { Starting = null } : _manager.Services ?? _copy;
@@ -305,6 +308,8 @@ internal sealed partial class Member : IAsyncDisposable
         TrafficRoutes.Map(_remote, () => Services with { Starting = null }, Local, Agent.Plane);
         NodeToNodeApi.Backends.Answer(_ => Agent.Probes.OwnBackends()).Map(_remote, () => Services with { Starting = null });
         NodeToNodeApi.VipAbilities.Answer(_ => Agent.Probes.OwnAbilities()).Map(_remote, () => Services with { Starting = null });
+        NodeToNodeApi.ComposeProject.Answer((call, query) => Projects.HereAsync(query, call.Aborted))
+            .Map(_remote, () => Services with { Starting = null });
         NetworkUsers.Map(_remote, () => Services with { Starting = null }, () => Docker?.Users);
         EtcdPreflightRoute.Map(_remote, new EtcdPreflight(_options, _time), _identity);
         await _remote.StartAsync();

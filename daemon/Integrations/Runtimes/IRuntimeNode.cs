@@ -12,6 +12,7 @@ internal interface IRuntimeNode
     IRegistryWriter Registry { get; }
     Attachments Attachments { get; }
     LocalEndpoints Endpoints { get; }
+    ContainerExits Exits { get; }
     EventLog Events { get; }
     long AppliedRevision { get; }
 

@@ -12,7 +12,7 @@ internal sealed class OwnObservations(
     NodeContext local, Reconciler reconciler, DataPlane plane, FloatingVipRunner runner, ReachabilityStore reachability,
     PeerProber prober)
 {
-    private const int MaxPaths = 200;
+    private const int MaxPaths = 200, MaxContainers = 100;
 
     /// <summary>A daemon that never finishes starting must not freeze the summary.</summary>
     private static readonly TimeSpan MaxStartTime = TimeSpan.FromSeconds(10);
@@ -20,6 +20,8 @@ internal sealed class OwnObservations(
 
     /// <summary>Names of the parts that <c>status</c> has shown as FAILED for a few seconds.</summary>
     public IReadOnlyList<string> FailedParts { get; set; } = [];
+
+    public ContainerExits Exits { get; } = new(local.Time);
 
     public NodeObservations Read()
     {
@@ -33,6 +35,8 @@ internal sealed class OwnObservations(
         var paths = table.BrokenPaths.OrderBy(path => snapshot.Nodes.GetValueOrDefault(path.Key.NodeId)?.State != NodeState.Ready)
             .ThenBy(path => path.Key.NodeId, StringComparer.Ordinal).Take(MaxPaths)
             .Select(path => (Name: NodeObservations.PathTo(path.Key.NodeId, path.Key.Encrypted), State: path.Value)).ToList();
+        var exits = Exits.Read().OrderBy(exit => exit.Name, StringComparer.Ordinal).Take(MaxContainers)
+            .ToLookup(exit => exit.IsFinishedJob);
         return new NodeObservations
         {
             Starting = uptime < MaxStartTime && (reconciler.AppliedRevision <= 0 || runner.Sources is null),
@@ -50,6 +54,8 @@ internal sealed class OwnObservations(
             ContestedVips = Sorted(table.ContestedVips.Keys),
             BrokenPaths = Sorted(paths.Select(path => path.Name)),
             SmallPacketPaths = Sorted(from path in paths where path.State == PathState.SmallPackets select path.Name),
+            RestartingContainers = Sorted(exits[false].SelectMany(exit => exit.ServiceIds, (exit, id) => $"{id} {exit.Name}")),
+            FinishedJobs = Sorted(exits[true].SelectMany(exit => exit.ServiceIds).Distinct()),
             FailingBackends = Sorted(table.FailingExternals),
             UnreachablePeerNodes = Sorted(
                 from peer in PeerRoutes.PeersOf(snapshot, local.Membership.NodeId)

@@ -184,10 +184,10 @@ internal sealed partial class DataPlane(
     private (long, IReadOnlyDictionary<string, long>) CountDraining(VipConfig config)
     {
         var flows = config.Networks.SelectMany(network => network.Services).SelectMany(service => service.RealServers)
-            .Where(server => server.Drains).Select(server => server.EndpointId).Distinct().ToDictionary(id => id, _ => 0L);
+            .Where(server => server.IsLeaving).Select(server => server.EndpointId).Distinct().ToDictionary(id => id, _ => 0L);
         if (flows.Count == 0)
             return (config.Revision, flows);
-        var draining = config.Networks.Where(network => network.Services.Any(service => service.RealServers.Any(s => s.Drains)));
+        var draining = config.Networks.Where(network => network.Services.Any(service => service.RealServers.Any(s => s.IsLeaving)));
         foreach (var statistics in balancers.ReadStatistics(config with { Networks = [.. draining] }))
         {
             if (flows.TryGetValue(statistics.EndpointId, out var count))

@@ -61,6 +61,7 @@ public static class KernelFeatures
         features.Add(new KernelFeature(NetworkMtu.Feature, false, true, "each node derives a network's MTU from its own host"));
         features.Add(new KernelFeature(Vteps.Feature, false, true, "encrypted networks need IPv6 in every node's kernel"));
         features.Add(new KernelFeature(NewCapabilities.IfMatchFeature, false, true, "the API ignores If-Match"));
+        features.Add(new KernelFeature(ServiceOptions.PlacementFeature, false, true, "services have no expected replicas or nodes"));
         if (!HostIPv6.IsInKernel)
             features.Add(new KernelFeature(IPv4Only.Feature, false, true, ""));
         features.Add(new KernelFeature("netns-cookie", true, Tries(ReadCookie), "use Linux 5.14 or newer"));

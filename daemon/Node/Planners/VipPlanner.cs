@@ -261,6 +261,7 @@ public static class VipPlanner
                         External = backend.Origin != BackendOrigin.Container,
                         Skips = backends.SkippedBy(backend),
                         Failed = backend.IsFailing,
+                        KeepsFlows = backend.KeepsConnections,
                         // Connections made during a failover outlive it, and weight 0 only stops new ones.
                         Standby = backends.IsStandby(backend) || backend is { Weight: 0, IsHealthy: true, Remote: null },
                         // What every port of the service leads to anyway needs no translation of its own.

@@ -11,11 +11,14 @@ internal static class EndpointUpdate
         var network = draft.Snapshot.Networks[before.NetworkId];
         if (request.Netns is { Length: > 0 } netns && netns[0] != '/')
             throw Refuse.Invalid("invalid-netns", "netns", netns, "expected an absolute path", "write it as /run/netns/NAME");
+        if (request.KeepConnections == true && request.State != EndpointState.Draining)
+            throw Refuse.Invalid("invalid-field", "keepConnections", "true", "this applies only to a drain", "also set the state draining");
         if (request.UnlessLast == true)
             RequireOtherBackends(draft, before);
         var after = before with
         {
             State = NextState(draft.Snapshot, before, request.State ?? before.State),
+            KeepsConnections = request.State is null ? before.KeepsConnections : request.KeepConnections == true,
             Weight = Names.Weight(request.Weight ?? before.Weight),
             Name = request.Name is null ? before.Name : Names.Served("name", request.Name),
             Aliases = request.Aliases is null ? before.Aliases : Names.HostNames("aliases", request.Aliases),
@@ -50,7 +53,7 @@ internal static class EndpointUpdate
         if (after.FurtherServices.Count > before.FurtherServices.Count)
             EndpointPlans.RequireSeveral(draft.Snapshot, after);
         ServedNames.Check(draft, network, after, before);
-        if (after.State != before.State)
+        if ((after.State, after.KeepsConnections) != (before.State, before.KeepsConnections))
             after = after with { StateSinceUnixMs = draft.NowUnixMs, RampEighths = 0 };
         if (RuntimeStates.Of(after) != RuntimeStates.Of(before))
             after = RestartStateTimes(after, draft.NowUnixMs);

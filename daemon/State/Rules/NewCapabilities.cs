@@ -42,15 +42,20 @@ internal static class NewCapabilities
     /// <summary>Among <see cref="Node.Features"/>: the node's daemon honours If-Match.</summary>
     public const string IfMatchFeature = "if-match";
 
-    /// <summary>Each with its field in requests, and the option that ends its use.</summary>
-    private static readonly (string Name, string Field, string Remedy, Func<Service, bool> Uses, string[] Stores)[] NewServiceSettings =
+    private static readonly NewServiceSetting[] NewServiceSettings =
     [
-        ("Port ranges, and ports published on one address or subnet", "ports", "--port PUB:TARGET",
-            service => service.Ports.Any(port => port.Further > 0 || port.On is not null), ["ServicePort.further", "ServicePort.on"]),
-        ("Client allowlists (--allow-from)", "allowFrom", "--allow-from ''", service => service.AllowFrom is not null,
-            ["Service.allowFrom"]),
-        ("Services that prefer local backends (--prefer-local)", "preferLocal", "--prefer-local=false", service => service.PreferLocal,
-            ["Service.preferLocal"]),
+        new("Port ranges, and ports published on one address or subnet", "ports", "--port PUB:TARGET", PublishingFeature,
+            service => service.Ports.Any(port => port.Further > 0 || port.On is not null), "ServicePort.further", "ServicePort.on"),
+        new("Client allowlists (--allow-from)", "allowFrom", "--allow-from ''", PublishingFeature,
+            service => service.AllowFrom is not null, "Service.allowFrom"),
+        new("Services that prefer local backends (--prefer-local)", "preferLocal", "--prefer-local=false", PublishingFeature,
+            service => service.PreferLocal, "Service.preferLocal"),
+        new("Services that expect a number of backends (--replicas)", "replicas", "--replicas 0", ServiceOptions.PlacementFeature,
+            service => service.Replicas > 0, "Service.replicas"),
+        new("Services that are tied to nodes (--node)", "nodes", "--node ''", ServiceOptions.PlacementFeature,
+            service => service.Nodes is not null, "Service.nodes"),
+        new("Services that use starting containers (--serve-starting)", "serveStarting", "--serve-starting=false",
+            ServiceOptions.PlacementFeature, service => service.ServeStarting, "Service.serveStarting"),
     ];
 
     public static IReadOnlyList<NewCapability> All { get; } =
@@ -58,7 +63,7 @@ internal static class NewCapabilities
         .. NewVipSetting.All.Select(setting => setting.Capability),
         .. NewServiceSettings.Select(setting => new NewCapability(setting.Name, $"overlaynet service update {setting.Remedy} SERVICE")
         {
-            Since = EarlierReleases.V03,
+            Since = setting.Feature == PublishingFeature ? EarlierReleases.V03 : null,
             UsedBy = snapshot => snapshot.Services.Values.Where(setting.Uses).Select(service => $"service {service.Name}")
                 .Order(StringComparer.Ordinal),
             Stores = setting.Stores,
@@ -166,7 +171,7 @@ internal static class NewCapabilities
             "Node.vrrpSources",
             "Node.retiredKey", "Node.session", "Node.tunnel", "Network.vniGiven", "Service.formerlyPublished", "Service.publishMode",
             "Node.conflicts", "Node.store", "Node.vipReports", "Node.roleSinceUnixMs", "Network.superseded", "Peer.labels",
-            .. NewVipSetting.Harmless];
+            "Endpoint.keepsConnections", .. NewVipSetting.Harmless];
 
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>
     public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot) => new()
@@ -205,7 +210,7 @@ internal static class NewCapabilities
     public static void Require(Snapshot snapshot, Service before, Service after)
     {
         foreach (var setting in NewServiceSettings.Where(setting => setting.Uses(after) && !setting.Uses(before)))
-            RequireFeature(snapshot, PublishingFeature, setting.Field, $"use {setting.Remedy}");
+            RequireFeature(snapshot, setting.Feature, setting.Field, $"use {setting.Remedy}");
     }
 
     public static bool HasNewPorts(FloatingVip vip) => vip.Ports.Any(port => port.Further > 0 || port.ServiceId is not null);
@@ -226,4 +231,9 @@ internal static class NewCapabilities
     public static Node? OlderNode(Snapshot snapshot, string feature = VipSettingsFeature) => snapshot.Nodes.Values
         .Where(node => node.Version.Length > 0 && !node.Features.Contains(feature)).OrderBy(node => node.Name,
             StringComparer.Ordinal).FirstOrDefault();
+
+    /// <param name="Field">In requests.</param>
+    /// <param name="Remedy">The option that ends its use.</param>
+    private sealed record NewServiceSetting(string Name, string Field, string Remedy, string Feature, Func<Service, bool> Uses,
+        params string[] Stores);
 }

@@ -9,7 +9,7 @@ public static class RuntimeLabels
     public const string DockerEndpoint = "overlaynet.docker.endpoint";
 
     /// <summary>The container's id, once Docker has told it.</summary>
-    public const string DockerContainer = "overlaynet.docker.container";
+    public const string DockerContainer = PluginLabels.DockerContainer;
 
     /// <summary>The container's id, as the runtime gave it to the CNI plugin or the netavark plugin.</summary>
     public const string CniContainer = "overlaynet.cni.container", NetavarkContainer = PluginLabels.NetavarkContainer;

@@ -7,6 +7,8 @@ internal sealed record Assessment(HealthState State, string Reason, string? Chec
 {
     private const int MaxNames = 3;
 
+    public long? TooFewSinceUnixMs { get; init; }
+
     public static Assessment Pending { get; } = Unknown("no manager has assessed it yet");
 
     public static Assessment Ok(string reason) => new(HealthState.Ok, reason);
@@ -37,6 +39,7 @@ internal sealed record Assessment(HealthState State, string Reason, string? Chec
         Reason = Reason,
         Check = Check,
         LastBackend = LastBackend,
+        TooFewSinceUnixMs = TooFewSinceUnixMs,
         SinceUnixMs = before?.State == State && before.Idle == IsIdle ? before.SinceUnixMs : nowUnixMs,
     };
 }

@@ -13,6 +13,15 @@ internal sealed class LiveNodes(IReadOnlyDictionary<string, NodeObservations?> b
             .Union(node.Value?.BrokenPaths ?? []), (node, target) => (Target: target, Node: node.Key))
         .ToLookup(pair => pair.Target, pair => pair.Node);
 
+    private ILookup<string, (string NodeId, string Name)> Restarting => field ??= Index(observed => observed?.RestartingContainers)
+        .Select(entry => (NodeId: entry.Item1, Words: entry.Item2.Split(' ', 2)))
+        .ToLookup(entry => entry.Words[0], entry => (entry.NodeId, entry.Words[^1]));
+
+    private HashSet<string> FinishedJobs => field ??= [.. _byId.Values.SelectMany(observed => observed?.FinishedJobs ?? [])];
+
+    /// <summary>Some observation concerns services, whose health may therefore change without a change of the registry.</summary>
+    public bool ConcernsServices => HasBrokenPaths || Restarting.Count > 0 || FinishedJobs.Count > 0;
+
     public bool HasBrokenPaths { get; } = byId.Values.Any(observed => observed?.BrokenPaths is not null);
 
     public IReadOnlySet<(string NodeId, string VipId)> HeldVips => field ??= Index(observed => observed?.HeldVips);
@@ -26,6 +35,10 @@ internal sealed class LiveNodes(IReadOnlyDictionary<string, NodeObservations?> b
     public IReadOnlySet<(string NodeId, string VipId)> ContestedVips => field ??= Index(observed => observed?.ContestedVips);
 
     public PathFaults PathFaults => field ??= new(_byId);
+
+    public IEnumerable<(string NodeId, string Name)> RestartingIn(Service service) => Restarting[service.Id];
+
+    public bool HasFinishedJob(Service service) => FinishedJobs.Contains(service.Id);
 
     public bool Has(Node node) => _byId.ContainsKey(node.Id);
 

@@ -11,6 +11,12 @@ internal static class ServiceHealth
     public static Assessment Of(Snapshot snapshot, Service service, LiveNodes live, long nowUnixMs)
     {
         var backends = snapshot.BackendsOf(service, live);
+        return ServiceExpectations.Add(OfBackends(snapshot, backends, live, nowUnixMs), snapshot, backends, live, nowUnixMs);
+    }
+
+    private static Assessment OfBackends(Snapshot snapshot, ServiceBackends backends, LiveNodes live, long nowUnixMs)
+    {
+        var service = backends.Service;
         if (service.Peering is { Imported: true, Remotes: [var remote] } && !backends.Own.Eligible.Any())
         {
             var last = LastBackend(snapshot, backends);

@@ -27,7 +27,7 @@ internal static class SummaryPlan
     {
         var (snapshot, live) = input;
         var areNodesSame = earlier?.Snapshot.Nodes == snapshot.Nodes && live.IsSameAs(earlier.Live);
-        var services = earlier is null || (!areNodesSame && (live.HasBrokenPaths || earlier.Live.HasBrokenPaths))
+        var services = earlier is null || (!areNodesSame && (live.ConcernsServices || earlier.Live.ConcernsServices))
             ? snapshot.Services.Values
             : ChangedServices(snapshot, earlier.Snapshot, areNodesSame);
         foreach (var service in services)

@@ -16,7 +16,8 @@ public sealed class DeploymentTests(HealthCluster health)
         using var service = health.Empty("http:/", "--health-interval", "200ms");
         var good = service.Add($"{service.Name}-good", health.Manager);
         var late = service.Add($"{service.Name}-late", Worker, serve: false);
-        Assert.Equal(good.Name, Worker.Cli("service", "wait", service.Name).Text);
+        var waited = Worker.Cli("service", "wait", service.Name);
+        Assert.Equal((good.Name, ""), (waited.Text, waited.Error));
 
         var failed = Worker.TryCli("service", "wait", service.Name, "--healthy", "2", "--timeout", "1s");
         Assert.Equal((1, ""), (failed.Code, failed.Output));
@@ -119,20 +120,27 @@ public sealed class DeploymentTests(HealthCluster health)
     }
 
     [Fact]
-    public void Rollout_on_a_worker_waits_for_a_connection_for_the_whole_drain_time()
+    public void Rollout_on_a_worker_waits_for_a_connection_for_the_whole_drain_time_and_does_not_cut_it()
     {
         // Longer than a worker waits for a manager's answer to other requests.
         using var service = health.Empty("tcp", "--health-interval", "200ms", "--drain", "10");
         service.AwaitState(service.Add($"{service.Name}-own", Worker).Name, "healthy");
-        using var held = health.Clients[2].Start("python3", "-c",
-            $"import socket,time\ns=socket.create_connection(('{service.Name}',80))\nprint('open',flush=True)\ntime.sleep(120)")
-            .Says("open");
+        using var held = health.Clients[2].Start("python3", "-uc", $"""
+            import signal, socket
+            signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+            connection = socket.create_connection(("{service.Name}", 80))
+            print("open")
+            signal.sigwait([signal.SIGTERM])
+            connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            print(connection.recv(15))
+            """).Says("open");
         service.AwaitState(service.Add($"{service.Name}-other", health.Manager).Name, "healthy");
 
-        var result = Worker.Cli("service", "rollout", service.Name, "--", "echo", "ran");
+        var result = Worker.Cli("service", "rollout", service.Name, "--", "sh", "-c", "sleep 3; echo ran");
 
         Assert.Equal("ran", result.Lines[0]);
         Assert.Contains("the drain timeout expired with 1 connections still open", result.Error, StringComparison.Ordinal);
+        Assert.Contains(" 200", held.End("TERM"), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -79,7 +79,7 @@ public sealed class IdentityTests
         nodes[0].Cli("token", "rotate", "manager");
         Assert.Equal(labelled, nodes[0].Cli("token", "ls", "-q", "--filter", "label=rack=b").Text);
         Assert.Equal("""{"rack":"b"}""", nodes[0].CliJson("token", "inspect", labelled)[0]!["labels"]!.ToJsonString());
-        Assert.Equal(2, nodes[0].TryCli("token", "update", "--label-add", "rack=b", "worker").ExitCode);
+        Assert.Equal(2, nodes[0].TryCli("token", "update", "--label-add", "rack=b", "worker").Code);
         nodes[1].Cli("token", "revoke", (string)revoked["id"]!);
         Assert.Contains(nodes[0].CliJson("token", "ls").AsArray(), t => (bool)t!["once"]! && (string)t["state"]! == "usable");
         await Task.Delay(1500);

@@ -159,6 +159,57 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Soak")]
+    public void With_a_node_of_10d5ecc1_placement_is_refused_and_imports_and_rollouts_do_without()
+    {
+        using var cluster = Cluster.Start(2);
+        var (manager, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
+        manager.Cli("network", "create", "app");
+        manager.Cli("service", "create", "--network", "app", "--port", "80", "--drain", "1", "--replicas", "2", "web");
+        Assert.Contains("--replicas", manager.TryCli("cluster", "downgrade", "--check").Output, StringComparison.Ordinal);
+        manager.Cli("service", "update", "--replicas", "0", "web");
+        cluster.Nodes.ToList().ForEach(node => cluster.AddBackend($"web{node.Index}", node, "app", "web"));
+
+        worker.Stop();
+        worker.Programs = Programs(Releases.Of10d5ecc1);
+        worker.Start();
+        Wait.Until("the manager knows",
+            () => !manager.Get("/v1/nodes/node2")["features"]!.AsArray().Any(one => (string?)one == "placement"));
+
+        foreach (var option in new[] { "--replicas=2", "--node=node1", "--serve-starting" })
+            Assert.Contains("earlier release", manager.TryCli("service", "update", option, "web").Error, StringComparison.Ordinal);
+        var (project, file) = ($"{manager.Directory}/compose.yaml", $"{manager.Directory}/cluster.yaml");
+        File.WriteAllText(project, "name: shop\nservices: {db: {restart: always, volumes: ['./data:/d']}}");
+        File.WriteAllText(file, manager.Cli("import", "compose", project).Output);
+        manager.Cli("apply", "-f", file);
+        Assert.Contains("earlier release", manager.TryCli("compose", "up", "-f", project).Error, StringComparison.Ordinal);
+        Assert.Equal("web1", manager.Cli("service", "rollout", "web", "--", "true").Text);
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void A_plain_floating_VIP_has_one_holder_after_a_downgrade_to_10d5ecc1_and_an_upgrade()
+    {
+        using var bed = new FloatingVip.VipBed();
+        var holder = bed.First;
+        bed.Create("vrrp");
+        bed.AwaitOwner(holder);
+
+        foreach (var programs in new[] { Programs(Releases.Of10d5ecc1), holder.Programs })
+        {
+            // This leaves the address in the kernel, as a restart does.
+            holder.Kill();
+            holder.Programs = programs;
+            holder.Start();
+            bed.AwaitOwner(holder);
+            holder.Stop();
+            bed.AwaitOwner(bed.Second);
+            holder.Start();
+            bed.AwaitOwner(holder);
+        }
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
     public void A_daemon_that_cannot_encrypt_is_named_and_sends_nothing_in_the_clear()
     {
         var earlier = Programs(Releases.Of6af670d);

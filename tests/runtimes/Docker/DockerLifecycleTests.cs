@@ -65,6 +65,42 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster) : IDisposa
     }
 
     [Fact]
+    public void A_server_returns_after_a_thread_dump_and_keeps_its_connections_while_it_stops()
+    {
+        var pool = Pool("grace", "--drain", "1");
+        using var open = pool.Client.Start("python3", "-uc", """
+            import signal, socket, time
+            signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+            connection = socket.create_connection(("grace", 80))
+            print("connected")
+            signal.sigwait([signal.SIGTERM])
+            time.sleep(4)
+            connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            print(connection.makefile().read())
+            """).Says("connected");
+
+        _host.Run("kill", "-s", "QUIT", "grace-0");
+        Wait.Until("it was taken out", () => cluster.Manager.Cli("events").Lines
+            .Any(line => line.Contains("grace-0", StringComparison.Ordinal) && line.Contains("stop signal", StringComparison.Ordinal)));
+        pool.Await("grace-0", "healthy", TimeSpan.FromSeconds(20));
+        _host.Run("kill", "-s", "TERM", "grace-0");
+        pool.Await("grace-0", "stopping");
+
+        Assert.Contains("grace-0", open.End("TERM"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Doctor_on_another_node_names_a_container_that_keeps_restarting()
+    {
+        Pool("crash");
+        _host.Run("run", "-d", "--name", "crash-1", "--restart", "always", "--network", "crash-net", "--label", "overlaynet.service=crash",
+            "--label", Disposable, Images.Busybox, "false");
+
+        Wait.Until("it is named", () => cluster.Manager.TryCli("doctor", "--quick").Output
+            .Contains("containers keep restarting: crash-1 on node2", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public void The_state_counts_for_IPv6_published_ports_dnsrr_and_Consuls_API()
     {
         const string network = "all-net";
@@ -196,7 +232,7 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster) : IDisposa
         pool.Await("missed-before", "stopping");
 
         _host.Node.Kill();
-        _host.Run("kill", "-s", "INT", "missed-stop");
+        _host.Run("kill", "-s", "TERM", "missed-stop");
         _host.Run("pause", "missed-pause");
         _host.Node.Start();
 

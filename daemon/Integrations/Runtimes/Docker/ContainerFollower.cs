@@ -46,6 +46,9 @@ internal sealed partial class ContainerFollower(
     /// <summary>Called after each inspection that <see cref="Refresh"/> has started.</summary>
     public Action? Refreshed { get; init; }
 
+    /// <summary>The runtime's events name each signal, and reach <see cref="Signal"/>.</summary>
+    public bool KnowsSignals { get; init; }
+
     /// <summary>Null: the runtime's API is asked directly.</summary>
     public Func<string, CancellationToken, Task<DockerContainer?>>? Inspect { get; init; }
 
@@ -68,6 +71,12 @@ internal sealed partial class ContainerFollower(
     {
         Track(id).RecordSignal(signal, at);
         Apply(id);
+        if (StopSignals.MayStop(signal))
+            Begin(id, async () =>
+            {
+                await Task.Delay(ContainerLifecycle.SignalGrace, time, stop);
+                Apply(id);
+            });
     }
 
     /// <summary>Inspects these containers, and forgets all others.</summary>
@@ -120,6 +129,9 @@ internal sealed partial class ContainerFollower(
         }
         (_seen, _seenServices) = (current, services);
         var held = current.Values.Where(endpoint => RuntimeStates.Of(endpoint) != RuntimeState.Running).ToList();
+        foreach (var id in held.Where(endpoint => RuntimeStates.Of(endpoint) == RuntimeState.Starting).Select(endpoints.ContainerOf)
+            .OfType<string>().Distinct().Where(id => Track(id).Container is { } container && ContainerLifecycle.WaitsForPort(container)))
+            Apply(id);
         await ReleaseDuringOutageAsync(held);
         return held.Count > 0 ? OutageCheckPeriod : Loop.UntilWoken;
     }
@@ -129,6 +141,7 @@ internal sealed partial class ContainerFollower(
         var tracked = Track(id);
         await tracked.InspectAsync();
         Volatile.Write(ref _inspectedAt, time.GetTimestamp());
+        agent.Exits.Set(id, tracked.Exit(KnowsSignals));
         if (tracked.Container is { } container)
         {
             Apply(id);

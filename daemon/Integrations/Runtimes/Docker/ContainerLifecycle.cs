@@ -6,6 +6,15 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// <summary>Derives a container's <see cref="RuntimeState"/> from its inspection and the signals that it was sent. Pure.</summary>
 internal static class ContainerLifecycle
 {
+    /// <summary>How long a server has to close its ports after a signal that may stop it.</summary>
+    public static readonly TimeSpan SignalGrace = TimeSpan.FromSeconds(2);
+
+    /// <summary>How long a container whose services have no ports is expected to open one.</summary>
+    private static readonly TimeSpan MaxPortWait = TimeSpan.FromSeconds(10);
+
+    /// <summary>A container that has run this long has stopped restarting.</summary>
+    private static readonly TimeSpan MinStableRun = TimeSpan.FromSeconds(30);
+    private const int MinRestarts = 2;
     private const int DefaultStopTimeoutSeconds = 10;
 
     /// <summary>Added to the container's stop timeout, because Docker does not report a longer <c>docker stop -t</c>.</summary>
@@ -13,18 +22,33 @@ internal static class ContainerLifecycle
 
     /// <param name="signals">When the container was last sent each signal, by number.</param>
     /// <param name="previous">The state derived before, for this run of the container; null: there is none.</param>
+    /// <param name="server">Null: unknown.</param>
     public static RuntimeState StateOf(DockerContainer container, IReadOnlyDictionary<int, DateTimeOffset> signals, RuntimeState? previous,
-        DateTimeOffset now, bool isInPod = false) => container.State switch
+        DateTimeOffset now, ContainerServer? server = null, bool isInPod = false) => container.State switch
         {
             { Status: "stopping" } => RuntimeState.Stopping,
             null or { Running: false } => previous is null or RuntimeState.Starting ? RuntimeState.Starting : RuntimeState.Stopping,
             { Paused: true } => RuntimeState.Paused,
-            _ when IsStopping(container, signals, now) => RuntimeState.Stopping,
+            _ when IsStopping(container, signals, now, server) => RuntimeState.Stopping,
+            var state when previous is null or RuntimeState.Starting && WaitsForPort(container) && server is not null
+                && (server.HasPorts || now - state.StartedAt < MaxPortWait) && !server.IsListening() => RuntimeState.Starting,
             _ when container.PodMembers is { } members => StateOfPod(members, previous, now),
             var state when !isInPod && previous is RuntimeState.Running or RuntimeState.Unhealthy && HasChecksReset(state) =>
                 previous.Value,
             var state => HealthOf(state, previous),
         };
+
+    /// <summary>Without a HEALTHCHECK, only an open port shows that a deployed container can take over from the previous one.</summary>
+    public static bool WaitsForPort(DockerContainer container) =>
+        container.State?.Health is null && container.Config?.Labels?.ContainsKey(ComposeLabels.Deployed) == true;
+
+    public static bool KeepsRestarting(DockerContainer container, DateTimeOffset now) =>
+        container is { RestartCount: >= MinRestarts, State: { Running: true } state }
+        && (state.Restarting || now - state.StartedAt < MinStableRun);
+
+    /// <summary>A server that was told to stop also exits with 0.</summary>
+    public static bool HasFinished(DockerContainer container, IReadOnlyDictionary<int, DateTimeOffset> signals) =>
+        container.State is { Status: "exited", ExitCode: 0 } state && !signals.Values.Any(sent => sent >= state.StartedAt);
 
     private static RuntimeState StateOfPod(IReadOnlyList<DockerContainer> members, RuntimeState? previous, DateTimeOffset now)
     {
@@ -36,11 +60,14 @@ internal static class ContainerLifecycle
             .FirstOrDefault(states.Contains, RuntimeState.Running);
     }
 
-    private static bool IsStopping(DockerContainer container, IReadOnlyDictionary<int, DateTimeOffset> signals, DateTimeOffset now)
+    private static bool IsStopping(DockerContainer container, IReadOnlyDictionary<int, DateTimeOffset> signals, DateTimeOffset now,
+        ContainerServer? server)
     {
         var timeout = container.Config?.StopTimeout ?? DefaultStopTimeoutSeconds;
-        return signals.Any(sent => sent.Value >= container.State!.StartedAt && StopSignals.Stops(sent.Key, container.Config?.StopSignal)
-            && (timeout < 0 || (now - sent.Value).TotalSeconds - StopMarginSeconds < timeout));
+        return signals.Any(sent => sent.Value >= container.State!.StartedAt
+            && (timeout < 0 || (now - sent.Value).TotalSeconds - StopMarginSeconds < timeout)
+            && (StopSignals.Stops(sent.Key, container.Config?.StopSignal)
+                || (StopSignals.MayStop(sent.Key) && (now - sent.Value < SignalGrace || server?.IsListening() != true))));
     }
 
     /// <summary>

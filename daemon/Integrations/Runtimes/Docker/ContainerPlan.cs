@@ -27,7 +27,7 @@ internal sealed record ContainerEndpoint(Endpoint Endpoint, DockerContainerEndpo
 /// <param name="endpoints">All of the container's endpoints.</param>
 internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container, IReadOnlyList<ContainerEndpoint> endpoints)
 {
-    private string? ComposeService => container.Config?.Labels?.GetValueOrDefault("com.docker.compose.service");
+    private string? ComposeService => container.Config?.Labels?.GetValueOrDefault(ComposeLabels.Service);
 
     /// <returns>The change (null: none), and a setting that could not be applied (null: none).</returns>
     public (EndpointUpdateRequest? Change, string? Problem) For(ContainerEndpoint attached, RuntimeState state)
@@ -84,7 +84,7 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     /// service's name only with <c>--use-aliases</c>.
     /// </summary>
     private bool IsOneOff(ContainerEndpoint attached) => container.Config?.Labels is { } labels
-        && labels.GetValueOrDefault("com.docker.compose.oneoff") == "True"
+        && labels.GetValueOrDefault(ComposeLabels.OneOff) == "True"
         && !(attached.Docker?.Aliases ?? attached.Endpoint.Aliases).Contains(ComposeService ?? "");
 
     /// <returns>Null: they are up to date.</returns>

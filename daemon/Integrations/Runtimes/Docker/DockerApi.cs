@@ -50,6 +50,11 @@ internal sealed class DockerApi : IDisposable
     public Task<DockerVersion> VersionAsync(CancellationToken cancellation) =>
         GetAsync("version", DockerJson.Default.DockerVersion, cancellation);
 
+    public Task<DockerInfo> InfoAsync(CancellationToken cancellation) => GetAsync("info", DockerJson.Default.DockerInfo, cancellation);
+
+    public Task<DockerVolumes> VolumesAsync(CancellationToken cancellation) =>
+        GetAsync("volumes", DockerJson.Default.DockerVolumes, cancellation);
+
     public Task<List<DockerNetwork>> NetworksAsync(CancellationToken cancellation) =>
         GetAsync("networks", DockerJson.Default.ListDockerNetwork, cancellation);
 

@@ -48,6 +48,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         _containers = new ContainerFollower(Name, agent, matched, _connection, time, logger, _loops.Stopping)
         {
             Refreshed = PublishNeighbours,
+            KnowsSignals = true,
             Inspect = async (id, stop) => await docker.ContainerAsync(id, stop) is { } container
                 ? container with { UsesHostServers = DockerResolvConf.UsesHostServers(container.ResolvConfPath) }
                 : null,
@@ -118,7 +119,8 @@ internal sealed partial class DockerFollower : IAsyncDisposable
             case ("container", "kill") when StopSignals.Parse(actor.Attributes?.GetValueOrDefault("signal")) is { } signal:
                 _containers.Signal(id, signal, at);
                 break;
-            case ("container", "start" or "die" or "rename" or "pause" or "unpause" or "health_status: healthy" or "health_status: unhealthy"):
+            case ("container", "start" or "die" or "stop" or "rename" or "pause" or "unpause"):
+            case ("container", "health_status: healthy" or "health_status: unhealthy"):
                 _containers.Refresh(id);
                 break;
             case ("network", "connect" or "disconnect") when actor.Attributes?.GetValueOrDefault("container") is { Length: > 0 } container:

@@ -58,7 +58,21 @@ internal sealed record DockerContainerEntry
 {
     public string Id { get; set; } = "";
     public string? State { get; init; }
+
+    /// <summary>Each with a slash in front.</summary>
+    public List<string>? Names { get; init; }
+    public string? Image { get; init; }
+
+    /// <summary>As <c>docker ps</c> shows it.</summary>
+    public string? Status { get; init; }
+    public Dictionary<string, string>? Labels { get; init; }
 }
+
+internal sealed record DockerInfo(string? ID);
+
+internal sealed record DockerVolume(string Name);
+
+internal sealed record DockerVolumes(List<DockerVolume>? Volumes);
 
 /// <summary>What only podman's own API says of a container.</summary>
 internal sealed record PodmanContainer
@@ -119,6 +133,10 @@ internal sealed record DockerContainerState
     public string? Status { get; init; }
     public bool Running { get; init; }
     public bool Paused { get; init; }
+
+    /// <summary>It has exited, and waits for its restart policy to start it again. It counts as running meanwhile.</summary>
+    public bool Restarting { get; init; }
+    public int ExitCode { get; init; }
     public DateTimeOffset StartedAt { get; init; }
     public DockerHealth? Health { get; init; }
 }
@@ -165,6 +183,9 @@ internal sealed record DockerContainer
     public DockerContainerNetworks? NetworkSettings { get; init; }
     public string? ResolvConfPath { get; init; }
 
+    /// <summary>By its restart policy, since somebody last started it.</summary>
+    public int RestartCount { get; init; }
+
     /// <summary>See <see cref="DockerResolvConf"/>.</summary>
     [JsonIgnore]
     public bool UsesHostServers { get; init; }
@@ -205,6 +226,8 @@ internal sealed record DockerError
 [JsonSerializable(typeof(DockerNetworkCreate))]
 [JsonSerializable(typeof(List<DockerContainerEntry>))]
 [JsonSerializable(typeof(DockerContainer))]
+[JsonSerializable(typeof(DockerInfo))]
+[JsonSerializable(typeof(DockerVolumes))]
 [JsonSerializable(typeof(PodmanContainer))]
 [JsonSerializable(typeof(DockerEvent))]
 [JsonSerializable(typeof(DockerError))]

@@ -51,6 +51,8 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
 
     public NetworkUsers Users { get; }
 
+    public DockerApi Api => _api;
+
     public static DockerRuntime Start(DaemonOptions options, IRuntimeNode agent, HttpClient nodeHttp, TimeProvider time,
         ILoggerFactory loggers)
     {
@@ -112,6 +114,10 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
                 "check that dockerd is running and that the setting docker.socket in overlaynetd.yaml is correct");
         foreach (var problem in _follower.Problems)
             yield return DoctorChecks.DockerContainer.Found("containers", problem, null, null);
+        // The health summary has those that belong to a service.
+        foreach (var exit in _agent.Exits.Read().Where(exit => exit is { IsFinishedJob: false, ServiceIds: [] }))
+            yield return DoctorChecks.DockerContainer.Found(exit.Name, $"container {exit.Name} keeps restarting", null,
+                $"read its log with 'docker logs {exit.Name}'");
         foreach (var (network, problem) in _mirror.SwarmProblems)
             yield return DoctorChecks.DockerNetwork.Found(network, problem, null, null);
         foreach (var (network, reason) in _mirror.Missing)

@@ -18,9 +18,11 @@ internal static class StopSignals
         "CONT", "STOP", "TSTP", "TTIN", "TTOU", "URG", "XCPU", "XFSZ", "VTALRM", "PROF", "WINCH", "IO", "PWR", "SYS",
     ];
 
-    /// <summary>Servers use other signals to reload, reopen logs or add workers; those count only as a container's StopSignal.</summary>
     public static bool Stops(int signal, string? stopSignal) =>
-        Names.ElementAtOrDefault(signal - 1) is "INT" or "QUIT" or "ABRT" or "KILL" or "TERM" or "PWR" || signal == Parse(stopSignal);
+        Names.ElementAtOrDefault(signal - 1) is "KILL" or "TERM" || signal == Parse(stopSignal);
+
+    /// <summary>These end most servers, but SIGQUIT makes Java print its threads. Other signals reload, or reopen logs.</summary>
+    public static bool MayStop(int signal) => Names.ElementAtOrDefault(signal - 1) is "INT" or "QUIT" or "ABRT" or "PWR";
 
     /// <summary>Reads <c>3</c>, <c>QUIT</c>, <c>SIGQUIT</c> and <c>SIGRTMIN+3</c>; null: it is not a signal.</summary>
     public static int? Parse(string? text)

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -30,6 +31,24 @@ internal sealed class TrackedContainer
 
     /// <summary>A setting of the container that could not be applied; null: none.</summary>
     public string? Problem { get; private set; }
+
+    /// <summary>Null: it runs normally, was stopped, or is on none of the cluster's networks.</summary>
+    /// <param name="knowsSignals">The runtime reports signals, which tell a stopped server from a finished job.</param>
+    public ContainerExit? Exit(bool knowsSignals)
+    {
+        if (Container is not { } container)
+            return null;
+        var isFinished = knowsSignals && ContainerLifecycle.HasFinished(container, _signals);
+        if (!isFinished && !ContainerLifecycle.KeepsRestarting(container, _time.GetUtcNow()))
+            return null;
+        // It may have no endpoint now, and may never have run long enough to join its services.
+        var (snapshot, labels) = (_snapshot(), container.Config?.Labels ?? []);
+        var networks = snapshot.Networks.Values
+            .Where(network => container.NetworkSettings?.Networks?.ContainsKey(NetworkLabels.NameInDocker(network)) == true).ToList();
+        var names = labels.GetValueOrDefault(ComposeLabels.OneOff) == "True" ? null : labels.GetValueOrDefault(DriverOptions.ServiceKey);
+        return networks.Count == 0 ? null : new ContainerExit(container.Name.TrimStart('/'),
+            [.. networks.SelectMany(network => ContainerNames.Services(snapshot, network, names).Ids)], isFinished);
+    }
 
     /// <summary>Call <see cref="ApplyAsync"/> afterwards. Signals from before the container's last start have no effect.</summary>
     public void RecordSignal(int signal, DateTimeOffset at) => _signals.AddOrUpdate(signal, at, (_, known) => known > at ? known : at);
@@ -64,7 +83,8 @@ internal sealed class TrackedContainer
         var endpoints = _endpoints.Of(container).Where(one => snapshot.Networks.ContainsKey(one.Endpoint.NetworkId)
             && (one.WasInspected || existing.Contains(Identity(one.Endpoint)))).ToList();
         var states = endpoints.Where(one => one.WasInspected).Select(one => (RuntimeState?)RuntimeStates.Of(one.Endpoint));
-        var state = ContainerLifecycle.StateOf(container, _signals, states.FirstOrDefault(), _time.GetUtcNow());
+        var state = ContainerLifecycle.StateOf(container, _signals, states.FirstOrDefault(), _time.GetUtcNow(),
+            ContainerServer.Of(snapshot, endpoints.ConvertAll(one => one.Endpoint)));
         var plan = new ContainerPlan(snapshot, container, endpoints);
         var problems = await Task.WhenAll(endpoints.Select(one => UpdateAsync(one, plan, state)));
         Problem = problems.OfType<string>().Order(StringComparer.Ordinal).FirstOrDefault() ?? UnusedLabel(container);

@@ -44,6 +44,8 @@ internal static class NodeIdentityClaims
         CheckNodeName(draft.Snapshot, after);
         draft.Release(Keys.NodeName(before.Name));
         draft.Claim(Keys.NodeName(after.Name), after.Id);
+        foreach (var service in draft.Snapshot.Services.Values.Where(service => service.Nodes?.Contains(before.Name) == true))
+            draft.Put(service with { Nodes = [.. service.Nodes!.Except([before.Name]).Union([after.Name]).Order(StringComparer.Ordinal)] });
     }
 
     public static void Move(Draft draft, Node before, Node after)

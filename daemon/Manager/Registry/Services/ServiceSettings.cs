@@ -21,6 +21,7 @@ internal static class ServiceSettings
             Aliases = spec.Aliases is null ? before.Aliases : Aliases(before, spec.Aliases),
             Scheduler = spec.Scheduler is null ? before.Scheduler : Scheduler(spec.Scheduler),
             AllowFrom = spec.AllowFrom is null ? before.AllowFrom : AllowFrom(spec.AllowFrom),
+            Nodes = spec.Nodes is null ? before.Nodes : Nodes(snapshot, before, spec.Nodes),
             Health = HealthSpecs.Parse(spec.Health, before.Health),
             Disconnect = Disconnection.Policy(before.Disconnect, spec.LostAfter, spec.OnReturn, spec.StopOnClientAfter),
             Backends = ExternalBackendPlans.PlanBackends(before, spec),
@@ -45,6 +46,16 @@ internal static class ServiceSettings
     [
         .. Names.Labels("aliases", aliases).Where(alias => alias != service.Name)
             .Select(alias => service.Aliases.Contains(alias) ? alias : Names.NewService("aliases", alias)),
+    ];
+
+    /// <summary>A node that has left the cluster stays in the list, because its data may return with it.</summary>
+    private static List<string>? Nodes(Snapshot snapshot, Service before, List<string> references) => references.Count == 0 ? null :
+    [
+        .. references.Select(reference => before.Nodes?.Contains(reference) == true ? reference
+                : snapshot.Find(Kinds.Node, reference).Value is { Witness: false } node ? node.Name
+                : throw Refuse.Invalid("invalid-node", "nodes", reference, "no node of this name runs containers",
+                    "use a name from 'overlaynet node ls'"))
+            .Distinct().Order(StringComparer.Ordinal),
     ];
 
     private static List<IPNetwork>? AllowFrom(List<string> texts)

@@ -37,6 +37,45 @@ public class ContainerLifecycleTests
     public void A_container_that_survives_returns_well_after_its_stop_timeout(int? timeout, int seconds, RuntimeState state) =>
         Assert.Equal(state, AfterSignal(15, new() { StopTimeout = timeout }, 0, seconds));
 
+    [Theory]
+    [InlineData(3, null, 1, true, RuntimeState.Stopping)]
+    [InlineData(3, null, 2, true, RuntimeState.Running)]
+    [InlineData(3, null, 20, false, RuntimeState.Stopping)]
+    [InlineData(3, "SIGQUIT", 20, true, RuntimeState.Stopping)]
+    [InlineData(15, "SIGQUIT", 20, true, RuntimeState.Stopping)]
+    public void After_another_signal_than_its_stop_signal_a_container_returns_if_it_still_listens(int signal, string? stopSignal,
+        int seconds, bool listens, RuntimeState state) => Assert.Equal(state, ContainerLifecycle.StateOf(
+        new() { State = Running, Config = new() { StopSignal = stopSignal } }, new Dictionary<int, DateTimeOffset> { [signal] = Start },
+        RuntimeState.Stopping, Start.AddSeconds(seconds), new(HasPorts: true, () => listens)));
+
+    [Theory]
+    [InlineData(true, true, false, 600, RuntimeState.Starting)]
+    [InlineData(true, true, true, 0, RuntimeState.Running)]
+    [InlineData(true, false, false, 9, RuntimeState.Starting)]
+    [InlineData(true, false, false, 10, RuntimeState.Running)]
+    [InlineData(false, true, false, 0, RuntimeState.Running)]
+    public void A_deployed_container_without_a_check_starts_until_it_listens(bool isDeployed, bool hasPorts, bool listens, int seconds,
+        RuntimeState state) => Assert.Equal(state, ContainerLifecycle.StateOf(
+        new() { State = Running, Config = new() { Labels = isDeployed ? new() { [ComposeLabels.Deployed] = "h" } : [] } },
+        new Dictionary<int, DateTimeOffset>(), null, Start.AddSeconds(seconds), new(hasPorts, () => listens)));
+
+    [Theory]
+    [InlineData(2, true, 600, true)]
+    [InlineData(2, false, 29, true)]
+    [InlineData(9, false, 30, false)]
+    [InlineData(1, true, 0, false)]
+    public void A_container_keeps_restarting_until_it_has_run_for_a_while(int restarts, bool isWaiting, int seconds, bool expected) =>
+        Assert.Equal(expected, ContainerLifecycle.KeepsRestarting(
+            new() { RestartCount = restarts, State = Running with { Restarting = isWaiting } }, Start.AddSeconds(seconds)));
+
+    [Theory]
+    [InlineData(0, -1, true)]
+    [InlineData(0, 1, false)]
+    [InlineData(1, -1, false)]
+    public void A_job_has_finished_if_it_exits_with_0_by_itself(int code, int signalledAt, bool expected) => Assert.Equal(expected,
+        ContainerLifecycle.HasFinished(new() { State = new() { Status = "exited", ExitCode = code, StartedAt = Start } },
+            new Dictionary<int, DateTimeOffset> { [15] = Start.AddSeconds(signalledAt) }));
+
     [Fact]
     public void A_signal_to_the_previous_run_does_not_count() => Assert.Equal(RuntimeState.Running, AfterSignal(15, new(), -1, 1));
 

@@ -54,6 +54,19 @@ public sealed class SessionTests
     }
 
     [Fact]
+    public async Task A_service_stays_on_its_node_when_that_is_renamed()
+    {
+        await using var f = await RegistryFixture.StartAsync(nodes: 0);
+        await f.Registry.Nodes.RegisterAsync(Worker with { Features = [ServiceOptions.PlacementFeature] });
+        await f.NetworkAsync();
+        await f.Registry.Services.CreateAsync(new() { Name = "db", Network = "net", Nodes = [Worker.Id] });
+
+        await f.Registry.Heartbeats.ReceiveAsync(Beat("s", "b1/d/1", 10) with { Name = "renamed" });
+
+        Assert.Equal(["renamed"], Assert.Single(f.Registry.Current.Services.Values).Nodes!);
+    }
+
+    [Fact]
     public async Task A_node_is_followed_to_another_address_and_name_unless_another_has_them()
     {
         await using var f = await RegistryFixture.StartAsync(nodes: 3);
