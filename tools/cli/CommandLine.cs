@@ -112,6 +112,7 @@ internal static class CommandLine
             TunnelCommands.Create(shell),
             FirewallCommand.Create(shell),
             PeerCommands.Create(shell),
+            ComposeCommands.Create(shell),
             ApplyCommand.Create(shell),
             ExportCommand.Create(shell),
             ImportCommand.Create(shell),

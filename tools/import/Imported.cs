@@ -17,6 +17,9 @@ internal sealed class Imported
     /// <summary>The file adds to what the cluster has.</summary>
     public bool Merge { get; set; }
 
+    /// <summary>Containers are about to be started from the result, so the files decide even for existing services.</summary>
+    public bool IsDeployment { get; init; }
+
     public List<FileObject> Objects { get; } = [];
 
     /// <summary>In the order of the files.</summary>
@@ -24,6 +27,11 @@ internal sealed class Imported
 
     /// <summary>The names that had to change. They are listed together, before the notes.</summary>
     public List<Problem> Renamed { get; } = [];
+
+    /// <summary>What will work differently. These are listed first.</summary>
+    public List<Problem> Changes { get; } = [];
+
+    public void Change(Place place, string what, string advice) => Changes.Add(new Problem(place, $"change at run time: {what}", advice));
 
     /// <param name="what">The object with its old name.</param>
     public void Rename(Place place, string what, string name, string reason, string? advice = null) =>

@@ -3,17 +3,15 @@ namespace OverlayNet.TestHarness.Runtimes;
 /// <summary>A cluster of nodes with a Docker on each, and the images on each Docker.</summary>
 public class DockerCluster : IDisposable
 {
-    private const int Nodes = 2;
-
     public DockerCluster()
         : this(null, [])
     {
     }
 
     /// <param name="root">The root whose dockerd is to run; null: this machine's.</param>
-    protected DockerCluster(string? root, string[] options)
+    protected DockerCluster(string? root, string[] options, int nodes = 2)
     {
-        Cluster = Cluster.Start(Nodes);
+        Cluster = Cluster.Start(nodes);
         try
         {
             Hosts = [.. Cluster.Nodes.Select(node => new DockerHost(node, root, options))];

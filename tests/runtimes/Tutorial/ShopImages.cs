@@ -31,7 +31,7 @@ internal static class ShopImages
         ("shop-app:2", """["python3", "/app.py"]""", "SIGTERM"),
     ];
 
-    public static void Import(IEnumerable<DockerHost> hosts)
+    public static void Import(IReadOnlyList<DockerHost> hosts)
     {
         var root = Commands.Run(TimeSpan.FromMinutes(15), "bash", Tree.Library("debian-root"), "shop").Succeeded().Text;
         var work = Directory.CreateTempSubdirectory("overlaynet-shop-").FullName;
@@ -45,7 +45,10 @@ internal static class ShopImages
                 "--exclude=./var/lib/apt", "--exclude=./usr/share/doc", "--exclude=./usr/share/locale", "--exclude=perl*",
                     "--exclude=./dev/*",
                 "-C", root, ".", "-C", work, "./start-postgres", "./app.py", "./usr/local/bin/wget").Succeeded();
-            Parallel.ForEach(hosts, host => Import(host, $"{work}/root.tar"));
+            Import(hosts[0], $"{work}/root.tar");
+            // As if from a registry. The application's images are left for the deployment to copy.
+            hosts[0].Run("save", "--output", $"{work}/images.tar", "shop-base", "nginx:alpine", "postgres:17");
+            Parallel.ForEach(hosts.Skip(1), host => host.Run("load", "--input", $"{work}/images.tar"));
         }
         finally
         {

@@ -6,19 +6,22 @@ namespace OverlayNet.RuntimeTests.Tutorial;
 /// <summary>Steady requests to the shop from outside the cluster, and from a container on each host. No request is repeated.</summary>
 internal sealed class ShopLoad : IDisposable
 {
-    // Outside clients use HTTPS. Inside clients look up 'app' for every request, through Docker's resolver address.
+    // Outside clients use HTTPS. Inside clients look up 'app' through Docker's resolver address. Every second request goes over one of
+    // three connections that stay open until the server closes them, as in a pool.
     private const string Client = """
-        import collections, http.client, json, signal, socket, ssl, sys, time
+        import collections, http.client, itertools, json, signal, socket, ssl, sys, time
         host, certificate = sys.argv[1], sys.argv[2:]
         context = certificate and ssl.create_default_context(cafile=certificate[0])
         stopped, answers, errors = [], collections.Counter(), []
         signal.signal(signal.SIGTERM, lambda *_: stopped.append(True))
-        while not stopped:
+        pool = [http.client.HTTPConnection('shop.example.com') for _ in range(4)]
+        for turn in itertools.takewhile(lambda _: not stopped, itertools.cycle([0, 1, 0, 2, 0, 3])):
+            connection = pool[turn]
             try:
-                connection = http.client.HTTPConnection('shop.example.com')
-                connection.sock = socket.create_connection((host, 443 if context else 8000), timeout=10)
-                if context:
-                    connection.sock = context.wrap_socket(connection.sock, server_hostname='shop.example.com')
+                if not connection.sock:
+                    connection.sock = socket.create_connection((host, 443 if context else 8000), timeout=10)
+                    if context:
+                        connection.sock = context.wrap_socket(connection.sock, server_hostname='shop.example.com')
                 connection.request('GET', '/')
                 response = connection.getresponse()
                 text = response.read().decode()
@@ -27,25 +30,29 @@ internal sealed class ShopLoad : IDisposable
                 answers[text.split(' at ')[0]] += 1
             except (OSError, http.client.HTTPException) as error:
                 errors.append(f'{time.strftime("%H:%M:%S")} {error!r}')
-            connection.close()
+                connection.close()
+            if turn == 0 or SINGLE:
+                connection.close()
             if answers.total() + len(errors) == 1:
                 print('running', flush=True)
-            time.sleep(0.02)
+            time.sleep(0.1)
         print(json.dumps({'answers': answers, 'errors': errors}))
         """;
 
     private readonly List<(string From, BackgroundProcess Process)> _clients = [];
 
     /// <param name="inside">The hosts that get a client container.</param>
-    public ShopLoad(TutorialHosts hosts, params int[] inside)
+    /// <param name="isPooled">False: each request has a connection of its own.</param>
+    public ShopLoad(TutorialHosts hosts, bool isPooled, params int[] inside)
     {
+        var script = Client.Replace("SINGLE", $"{!isPooled}", StringComparison.Ordinal);
         var cluster = hosts.Docker.Cluster;
-        _clients.Add(("outside", BackgroundProcess.In(cluster.Outside, "/usr/bin/python3", "-c", Client, cluster.Nodes[0].Address,
-            $"{hosts.Folder(1)}/certs/shop.crt")));
+        _clients.Add(("outside", BackgroundProcess.In(cluster.Outside, "/usr/bin/python3", "-c", script, cluster.Nodes[0].Address,
+            $"{hosts.Folder}/certs/shop.crt")));
         foreach (var node in inside)
         {
             _clients.Add(($"node{node}", BackgroundProcess.InHost("/usr/bin/docker", "-H", $"unix://{hosts.Docker.Hosts[node - 1].Socket}",
-                "run", "--rm", "--network", TutorialHosts.Network, "shop-base", "python3", "-c", Client, "app")));
+                "run", "--rm", "--network", TutorialHosts.Network, "shop-base", "python3", "-c", script, "app")));
         }
         _clients.ForEach(client => client.Process.Says("running"));
     }

@@ -16,7 +16,6 @@ public sealed class WordsTests
     [InlineData("vip rm front --yes", "'--yes'", "vip rm --help")]
     [InlineData("network create -d overlay x", "'-d'", "every OverlayNet network is an overlay")]
     [InlineData("service create --network app --name web", "'--name'", "name as the last argument")]
-    [InlineData("service create --network app --replicas=3 web", "'--replicas'", "attach --service")]
     [InlineData("run --network app --rm -- true", "'--rm'", "run --help")]
     [InlineData("recover --destroyed node2 --forse", "'--forse'", "recover --help")]
     [InlineData("detach --all", "'--all'", "detach --help")]

@@ -17,7 +17,8 @@ internal static class BackendsView
             var last = backend.Probers.FirstOrDefault();
             table.Add(
                 backend.Endpoint, Text.Or(backend.Node), Text.Or(Text.Join(backend.Address4, backend.Address6)),
-                RuntimeStates.Display(backend.State, backend.Runtime), Text.Number(backend.Weight), Text.Percent(backend.Share),
+                backend.Misplaced ? "misplaced" : RuntimeStates.Display(backend.State, backend.Runtime), Text.Number(backend.Weight),
+                Text.Percent(backend.Share),
                 Count(backend.LiveFlows), Count(backend.Connections), backend.Check ?? "-", last is null
                     ? "-"
                     : $"{last.Outcome} {Text.Seconds(last.SecondsAgo)} ago", last is null
@@ -29,6 +30,8 @@ internal static class BackendsView
         table.Write(output);
         foreach (var backend in backends)
         {
+            if (backend.Misplaced)
+                output.WriteLine($"{backend.Endpoint}: gets no traffic: {backend.Node} is not one of the service's nodes (--node)");
             if (backend.Runtime.Explain() is { } reason)
                 output.WriteLine($"{backend.Endpoint}: {(backend.Balanced == 0 ? "gets no new connections: " : "")}{reason}");
             foreach (var prober in backend.Probers.Where(prober => prober.Reason.Length > 0))

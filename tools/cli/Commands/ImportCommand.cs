@@ -71,7 +71,7 @@ internal static class ImportCommand
         if (problems.Count > 0)
             throw new CommandFailure(ExitCodes.BadInput, "nothing was written: the input files contain errors",
                 "fix the errors listed above and try again");
-        List<Problem> notes = [.. into.Renamed, .. into.Notes];
+        List<Problem> notes = [.. into.Changes, .. into.Renamed, .. into.Notes];
         if (into.Objects.Count == 0)
         {
             ProblemList.Write(error, notes, into.Input);

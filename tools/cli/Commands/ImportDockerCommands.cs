@@ -1,4 +1,3 @@
-using System.Collections;
 using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
@@ -11,6 +10,7 @@ using OverlayNet.Tools.Import.Docker;
 using OverlayNet.Tools.Import.Swarm;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
+using OverlayNet.Tools.Projects;
 
 namespace OverlayNet.Tools.Commands;
 
@@ -27,33 +27,20 @@ internal static class ImportDockerCommands
                 "directory.",
             Arity = ArgumentArity.ZeroOrMore
         };
-        var name = new Option<string?>("--project-name", "-p")
-        {
-            Description = "Compose project name. Default: COMPOSE_PROJECT_NAME, the file's 'name:' or the project directory's name.",
-            HelpName = "NAME",
-        };
-        var directory = Inputs.Text("--project-directory", "Compose project directory. Default: the directory of the first file.", "DIR");
-        var profiles = Inputs.Texts("--profile", "Also import the services of this Compose profile. Default: COMPOSE_PROFILES.", "NAME");
-        var envFiles = Inputs.Texts("--env-file", "File with variables for the Compose files. Default: the project's .env file.", "FILE");
+        var flags = new ComposeFlags();
         var (overrideFile, socket) = (OverrideOption(), SocketOption());
         var command = new CliCommand("compose",
             "Convert the networks and services of a Docker Compose project, with their ports, aliases and labels.",
             "import compose > cluster.yaml",
             "import compose compose.yaml --override compose.override.yaml > cluster.yaml",
-            "import compose -p shop --profile prod compose.yaml compose.prod.yaml > cluster.yaml")
-        {
-            name, directory, profiles, envFiles, overrideFile, socket, files,
-        };
+            "import compose -p shop --profile prod compose.yaml compose.prod.yaml > cluster.yaml") { files };
+        foreach (var option in flags.All.Concat([overrideFile, socket]))
+            command.Options.Add(option);
         command.SetAction(async (parsed, cancellation) =>
         {
-            var options = new ComposeOptions(parsed.GetValue(files) ?? [], Variables())
-            {
-                Name = parsed.GetValue(name),
-                Directory = parsed.GetValue(directory),
-                Profiles = parsed.GetValue(profiles)!,
-                EnvFiles = parsed.GetValue(envFiles)!,
-            };
-            var (path, cluster) = (parsed.GetValue(overrideFile), await ReadClusterAsync(shell, parsed, cancellation));
+            var options = flags.Read(parsed, parsed.GetValue(files) ?? []);
+            using var api = shell.Connect(parsed);
+            var (path, cluster) = (parsed.GetValue(overrideFile), await ReadClusterAsync(api, cancellation));
             var docker = HostDocker.Read(
                 await ListNetworksAsync(parsed.GetValue(socket)!, isRequired: parsed.GetResult(socket)?.Implicit == false, cancellation));
             return Write(parsed, path, cluster, (into, problems) =>
@@ -92,12 +79,13 @@ internal static class ImportDockerCommands
                     "add --override FILE, or leave it out");
             var given = parsed.GetValue(files) ?? [];
             var answers = given.Length > 0 ? [] : await AskAsync(parsed.GetValue(socket)!, cancellation);
-            var (path, cluster) = (parsed.GetValue(overrideFile), await ReadClusterAsync(shell, parsed, cancellation));
+            using var api = shell.Connect(parsed);
+            var (path, cluster) = (parsed.GetValue(overrideFile), await ReadClusterAsync(api, cancellation));
             return Write(parsed, path, cluster, (into, problems) =>
             {
                 var project = deployedFrom.Length == 0
                     ? null
-                    : ComposeProject.Load(new ComposeOptions(deployedFrom, Variables()) { Name = "stack" }, into, problems);
+                    : ComposeProject.Load(new(deployedFrom, ComposeFlags.Variables()) { Name = "stack" }, into, problems);
                 var import = new SwarmImport(into, problems)
                 {
                     NetworkKeys = project is null ? null : new ComposeImport(project, into, problems).NetworkKeys(),
@@ -110,8 +98,9 @@ internal static class ImportDockerCommands
         return command;
     }
 
-    private static Dictionary<string, string> Variables() => Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
-        .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? "");
+    /// <returns>The networks of this host's Docker, as its API lists them; null: it does not answer.</returns>
+    public static Task<string?> LocalNetworksAsync(CancellationToken cancellation) =>
+        ListNetworksAsync(DefaultSocket(), isRequired: false, cancellation);
 
     /// <summary>Earlier releases ignored DOCKER_HOST, so a remote host in it is no error.</summary>
     private static string DefaultSocket() =>
@@ -148,12 +137,11 @@ internal static class ImportDockerCommands
     }
 
     /// <summary>An import also works where no daemon runs, and for users who may not open its socket.</summary>
-    private static async Task<ExistingCluster> ReadClusterAsync(Shell shell, ParseResult parsed, CancellationToken cancellation)
+    private static async Task<ExistingCluster> ReadClusterAsync(ApiClient api, CancellationToken cancellation)
     {
-        using var api = shell.Connect(parsed);
         try
         {
-            return new ExistingCluster(await api.CallAsync(ClusterApi.Snapshot, cancellation));
+            return LoadedProject.Read(api, await api.CallAsync(ClusterApi.Snapshot, cancellation), cancellation);
         }
         catch (Exception e) when (e is DaemonUnreachable or CommandFailure)
         {

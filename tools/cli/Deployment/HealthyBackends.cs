@@ -42,7 +42,7 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
                 if (backends.Count(IsServing) >= Needed(backends, count))
                 {
                     foreach (var one in services)
-                        await WaitForNodesAsync(one.NetworkId, warnings, limit.Token);
+                        await WaitForNodesAsync(api, one.NetworkId, warnings, limit.Token);
                     // The first answer may have come from this node's cache, just before a manager became reachable.
                     backends = await WorstAsync(services, limit.Token);
                     if (backends.FindAll(IsServing) is var serving && serving.Count >= Needed(backends, count))
@@ -84,7 +84,7 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
     }
 
     /// <summary>Only a manager answers this, so a node's cached state never counts as success.</summary>
-    private async Task WaitForNodesAsync(string networkId, TextWriter warnings, CancellationToken cancellation)
+    public static async Task WaitForNodesAsync(ApiClient api, string networkId, TextWriter warnings, CancellationToken cancellation)
     {
         try
         {
@@ -117,7 +117,9 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
 
     private static string Describe(BackendReport backend)
     {
-        var state = backend.Weight == 0 ? "at weight 0" : RuntimeStates.Display(backend.State, backend.Runtime);
+        var state = backend.Misplaced ? "not on one of the service's nodes"
+            : backend.Weight == 0 ? "at weight 0"
+            : RuntimeStates.Display(backend.State, backend.Runtime);
         var reason = backend.Probers.FirstOrDefault(prober => prober.Reason.Length > 0) is { } failed
             ? $": health check from {failed.Node} returned {failed.Outcome}: {failed.Reason}"
             : backend.Runtime.Explain() is { } reported ? $": {reported}" : "";

@@ -37,13 +37,13 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
             // Another node may lose its backends during the drain.
             RequireOthers(service, await ServingAsync(service, cancellation), force);
             foreach (var endpoint in endpoints)
-                await UnlessRemovedAsync(Drains.WaitAsync(api, endpoint.Id, null, progress, cancellation));
+                await Drains.UnlessRemovedAsync(Drains.WaitAsync(api, endpoint.Id, null, progress, cancellation));
             RequireOthers(service, await ServingAsync(service, cancellation), force);
             return (own.Count, replace());
         }
         finally
         {
-            await RestoreAsync(endpoints);
+            await Drains.EndAsync(api, endpoints, progress);
         }
     }
 
@@ -65,16 +65,11 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
     {
         try
         {
-            await SetStateAsync(endpoint, EndpointState.Draining, cancellation, unlessLast: force ? null : true);
+            await Drains.BeginAsync(api, endpoint, unlessLast: !force, cancellation);
         }
         catch (CommandFailure e) when (e.Code == "last-backend")
         {
             throw LastBackends($"a service of {endpoint.Name}");
-        }
-        catch (CommandFailure e) when (e.Code == "unknown-field" && !force)
-        {
-            // The manager runs an earlier release.
-            await SetStateAsync(endpoint, EndpointState.Draining, cancellation);
         }
     }
 
@@ -85,38 +80,5 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
         var containers = local.Where(one => one.Serves(service.Id) && backends.Contains(one.Name)).Select(one => one.Netns).ToHashSet();
         return local.FindAll(one => containers.Contains(one.Netns) && one.ServiceId is not null
             && Backend.AllOf(one, null).Any(backend => backend.IsPassing));
-    }
-
-    /// <summary>Also runs after Ctrl-C, so it takes no cancellation.</summary>
-    private async Task RestoreAsync(List<Endpoint> endpoints)
-    {
-        foreach (var endpoint in endpoints)
-        {
-            try
-            {
-                await SetStateAsync(endpoint, EndpointState.Healthy, CancellationToken.None);
-            }
-            catch (Exception e) when (e is CommandFailure or DaemonUnreachable)
-            {
-                progress.WriteLine($"overlaynet: endpoint {endpoint.Name} may still be drained: {e.Message}");
-                progress.WriteLine($"remedy: overlaynet endpoint activate {endpoint.Id}");
-            }
-        }
-    }
-
-    private Task SetStateAsync(Endpoint endpoint, EndpointState state, CancellationToken cancellation, bool? unlessLast = null) =>
-        UnlessRemovedAsync(
-            api.SendAsync(EndpointsApi.Update.For(endpoint.Id), new() { State = state, UnlessLast = unlessLast }, cancellation));
-
-    private static async Task UnlessRemovedAsync(Task request)
-    {
-        try
-        {
-            await request;
-        }
-        catch (CommandFailure e) when (e.Code == ErrorCodes.NotFound)
-        {
-            // Its container has ended or was replaced.
-        }
     }
 }

@@ -48,6 +48,18 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
         }
     }
 
+    /// <summary>Reads an import's objects, so that errors point into the files that they were converted from.</summary>
+    public void Read(string set, IEnumerable<FileObject> objects)
+    {
+        Set = set;
+        foreach (var item in objects)
+        {
+            var settings = new MapNode(item.Place!, [.. item.Settings.Select(setting => setting.ToEntry(setting.Place ?? item.Place!))]);
+            Read(sections.Single(section => section.Key == item.Section), new MapEntry(item.Place!, item.Name, settings), item.Name,
+                settings);
+        }
+    }
+
     /// <summary>Where the daemon's complaint about an object belongs.</summary>
     public static Place PlaceOf(DescribedObject item, ErrorBody error)
     {

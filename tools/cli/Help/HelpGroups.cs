@@ -14,7 +14,7 @@ internal static class HelpGroups
 
     private static readonly (string Title, string Names)[] Commands =
     [
-        ("Network and Service", "network service endpoint floating-vip dns"),
+        ("Network and Service", "compose network service endpoint floating-vip dns"),
         ("Cluster", "init join leave node token ca tunnel firewall peer cluster config"),
         ("Troubleshooting", "status doctor trace events top capture ui bundle"),
         ("File", "apply export import"),
@@ -45,6 +45,7 @@ internal static class HelpGroups
         [
             ("Common", "--network --port --alias --label"),
             Health,
+            ("Deployment", "--replicas --node --serve-starting"),
             ("Publishing", "--allow-from --publish-mode --publish-policy"),
             ("Load Balancing", "--backend --scheduler --affinity --prefer-local --drain --slow-start --all-ports --balancer"),
             ("Address and DNS", "--vip --vip6 --endpoint-mode --all-addresses --publish-not-ready"),

@@ -25,6 +25,7 @@ internal static class ObjectLists
                 EmptyAllows = service => service.ForwardsEveryPort() ? null : "all ports",
             },
             "--allow-from" => list with { EmptyAllows = _ => "all clients" },
+            "--node" => list with { EmptyAllows = _ => "all nodes" },
             "--health-option" => list with
             {
                 ReadAsync = HealthAsync,

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
@@ -13,17 +12,22 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
     private const string Default = "default";
     private readonly ComposeHostUse _hostUse = new(project, into.Input);
 
-    private sealed record Service(Place Place, string Name, MapNode Settings, IReadOnlyList<MapEntry> Networks);
+    private sealed record Service(Place Place, string Name, MapNode Settings, IReadOnlyList<MapEntry> Networks, Workload Workload);
 
     private sealed record Relations(ILookup<string, SourceNetwork> Networks, ILookup<(string Service, string Network), string> Links,
         ILookup<string?, MapNode> ByNetworkMode);
 
     public HostDocker Docker { get; init; } = HostDocker.None;
 
+    public ComposeExtension Extension => field ??= ComposeExtension.Read(project, problems);
+
+    private ComposeWorkloads Workloads => field ??= new(project, Extension.IsSwarmStack, problems);
+
     public SourceApplication Read()
     {
         var entries = (project.Document.Map("services")?.Entries ?? []).ToLookup(IsActive);
-        var services = entries[true].Select(entry => new Service(entry.Place, entry.Key, SettingsOf(entry), NetworksOf(entry))).ToList();
+        var services = entries[true].Select(entry => new Service(entry.Place, entry.Key, SettingsOf(entry), NetworksOf(entry),
+            Workloads.Read(entry.Place, entry.Key, SettingsOf(entry)))).ToList();
         var attachments = services.SelectMany(service => service.Networks).ToLookup(attachment => attachment.Key);
         var declared = (project.Document.Map("networks")?.Entries ?? []).ToList();
         foreach (var attachment in attachments.ExceptBy([.. declared.Select(entry => entry.Key)], one => one.Key).Select(Enumerable.First))
@@ -34,8 +38,8 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
                 problems.Add(new Problem(attachment.Place, $"the network '{attachment.Key}' is used but not defined",
                     "add it to the top-level 'networks'"));
         }
-        var replicas = services.SelectMany(service => service.Networks, (service, network) => (network.Key, Count: Replicas(service)))
-            .ToLookup(one => one.Key, one => one.Count);
+        var replicas = services.SelectMany(service => service.Networks, (service, network) => (network.Key, service.Workload.Replicas))
+            .ToLookup(one => one.Key, one => one.Replicas ?? 1L);
         var networks = declared.Select(entry => Network(entry, [.. attachments[entry.Key].Select(SettingsOf)], replicas[entry.Key].Sum()))
             .OfType<SourceNetwork>().ToList();
         var relations = new Relations(networks.ToLookup(network => network.Key), LinkAliases(services),
@@ -43,13 +47,12 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
         return new SourceApplication(project.Name, networks,
             [.. services.Select(service => Convert(service, relations)).OfType<SourceService>()])
         {
+            IsSwarm = Extension.IsSwarmStack,
+            Workloads = services.ConvertAll(service => service.Workload),
+            FloatingVips = Extension.FloatingVips,
             OtherPorts = [.. entries[false].Select(entry => (entry.Key, Ports: InheritingPorts(entry))).Where(one => one.Ports.Count > 0)],
         };
     }
-
-    private static long Replicas(Service service) =>
-        int.TryParse(service.Settings.Text("scale") ?? service.Settings.Map("deploy")?.Text("replicas"),
-        NumberStyles.None, CultureInfo.InvariantCulture, out var replicas) ? replicas : 1;
 
     private bool IsActive(MapEntry service)
     {
@@ -101,7 +104,8 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
         var name = DockerName(entry.Key, settings);
         var reason = attachments.Count == 0 ? "no imported service uses it"
             : isExternal && name is "bridge" or "host" or "none" ? "it is one of Docker's predefined networks"
-            : settings.Text("driver") is { } driver and not ("" or "bridge" or "overlay" or "overlaynet" or "default")
+            : (isExternal ? Docker.Networks.GetValueOrDefault(name)?.Driver : settings.Text("driver")) is { } driver
+                and not ("" or "bridge" or "overlay" or "overlaynet" or "default")
                 ? $"it has the driver {driver}"
                 : null;
         if (reason is not null)
@@ -112,8 +116,13 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
         if (Docker.Bridges.ContainsKey(name) && DockerNames.Network(name) == name)
             into.Note(entry.Place, $"Docker has a bridge network named '{name}', which the containers would join instead of the cluster's",
                 $"stop its containers and run 'docker network rm {name}' on each host before you start the project");
+        var own = ExtensionSettings.Read(settings[ExtensionSettings.Key], ExtensionSettings.OfComposeNetworks, problems);
         if (isExternal)
-            return new SourceNetwork(entry.Place, entry.Key, name, NetworkScope.External);
+            return new SourceNetwork(entry.Place, entry.Key, name, NetworkScope.External)
+            {
+                IsInternal = Docker.Networks.GetValueOrDefault(name)?.IsInternal == true,
+                Settings = own,
+            };
         if (Boolean(settings, "enable_ipv4") == false)
             into.Note(settings["enable_ipv4"]!.Place, $"'enable_ipv4: false' of network '{name}' is not imported",
                 "the network also has IPv4");
@@ -134,6 +143,7 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
             HasIPv6 = Boolean(settings, "enable_ipv6"),
             IsInternal = Boolean(settings, "internal") == true,
             DriverOptions = settings.Map("driver_opts"),
+            Settings = own,
             Labels = settings.Map("labels")?.Entries ?? [],
         };
     }
@@ -145,15 +155,26 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
             from attachment in service.Networks
             from network in relations.Networks[attachment.Key]
             select new SourceAttachment(network,
-                [.. Texts(SettingsOf(attachment), "aliases"), .. relations.Links[(service.Name, network.Key)]])).ToList();
+                [service.Name, .. Texts(SettingsOf(attachment), "aliases"), .. relations.Links[(service.Name, network.Key)]])).ToList();
         var (settings, deploy) = (service.Settings, service.Settings.Map("deploy"));
+        var own = ExtensionSettings.Read(settings[ExtensionSettings.Key], ExtensionSettings.OfComposeServices, problems);
+        if (attachments.Count == 0 && own is [var unused, ..])
+            problems.Add(new Problem(unused.Place!, $"service '{service.Name}' is on no overlay network, so its settings cannot apply",
+                $"remove its {ExtensionSettings.Key}"));
         if (attachments.Count == 0)
             return null;
         NoteLimits(service);
         if (deploy?["endpoint_mode"] is TextNode mode && mode.Text.ToLowerInvariant() is not ("vip" or "dnsrr" or ""))
             problems.Add(new Problem(mode.Place, $"there is no endpoint mode '{mode.Text}'", "write vip or dnsrr"));
-        return new SourceService(service.Place, service.Name, service.Name, project.Name, attachments)
+        var name = Extension.IsSwarmStack ? $"{project.Name}_{service.Name}" : service.Name;
+        return new SourceService(service.Place, service.Name, name, project.Name, attachments)
         {
+            Workload = service.Workload,
+            Settings = own,
+            Restart = Workloads.RestartOf(service.Name, settings),
+            ContainerLabels = settings.Map("labels")?.Entries ?? [],
+            Texts = [.. (settings.Map("environment")?.Entries ?? []).Select(entry => entry.Value).Append(settings["command"])
+                .OfType<TextNode>().Select(value => value.Text)],
             Ports = Ports(settings, DefaultBindAddress(service.Networks.Select(network => network.Key))),
             Exposed = ComposePorts.Exposed(settings, into),
             IsDnsrr = deploy?.Text("endpoint_mode")?.ToLowerInvariant() == "dnsrr",
@@ -217,9 +238,6 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
             if (settings["interface_name"] is { } name)
                 into.Note(name.Place, $"service '{service.Name}' names an interface, which Docker does not let a network plugin do",
                     "remove interface_name, or the container will not start");
-            if ((settings["ipv4_address"] ?? settings["ipv6_address"]) is { } address)
-                into.Note(address.Place, $"service '{service.Name}' has a static address, which only one container in the cluster can use",
-                    "start this service on one host only");
         }
     }
 

@@ -1,11 +1,12 @@
 using OverlayNet.Contracts.Input;
+using OverlayNet.Tools.Import.Docker;
 
 namespace OverlayNet.Tools.Import.Compose;
 
 /// <summary>
-/// The part of the Compose file format that affects networking. Reading a document checks these settings, substitutes their variables,
-/// turns their list forms into mappings and drops everything else. Settings that are only searched for host names may have unset
-/// variables, so the import needs none of the containers' secrets.
+/// The part of the Compose file format that affects networking and placement. Reading a document checks these settings, substitutes their
+/// variables, turns their list forms into mappings and drops everything else. Settings that are only searched may have unset variables,
+/// so the import needs none of the containers' secrets.
 /// </summary>
 internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> problems)
 {
@@ -29,6 +30,8 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
     private static readonly Shape SearchedList = (schema, node) =>
         Searched(schema, node is ListNode ? node : new ListNode(node.Place, [node]) { Tag = node.Tag });
 
+    private static readonly (string, Shape) Extension = (ExtensionSettings.Key, (schema, node) => schema.Substitute(node));
+
     private static readonly Shape Attachment = Fields("ipv4_address ipv6_address mac_address interface_name", ("aliases", Scalars));
 
     private static readonly Shape Service = Fields("network_mode mac_address",
@@ -37,17 +40,20 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
         ("networks", Either(MapOf(Attachment),
             ListAsMap(Scalars, item => new MapEntry(item.Place, item.Text, new TextNode(item.Place, ""))))),
         ("links", Scalars), ("external_links", Scalars), ("labels", Labels),
-        ("deploy", Fields("endpoint_mode", ("labels", Labels), ("replicas", Searched))), ("scale", Searched),
+        ("deploy", Fields("endpoint_mode", ("labels", Labels), ("replicas", Searched), ("mode", Searched), ("placement", Searched),
+            ("restart_policy", Searched))), ("scale", Searched),
+        ("volumes", SearchedList), ("volumes_from", SearchedList), ("pid", Searched), ("ipc", Searched), Extension,
         ("hostname", Searched), ("uts", Searched), ("extra_hosts", SearchedPairs('=', ':')),
         ("command", Command), ("entrypoint", Command), ("healthcheck", Fields("", ("test", Command), ("disable", Searched))),
         ("environment", SearchedPairs('=')), ("env_file", SearchedList), ("image", Searched), ("restart", Searched),
         ("depends_on", SearchedPairs('=')));
 
     private static readonly Shape Network = Fields("name driver internal enable_ipv4 enable_ipv6",
-        ("external", Either(Scalar, Fields("name"))), ("driver_opts", MapOf(Scalar)), ("labels", Labels),
+        ("external", Either(Scalar, Fields("name"))), ("driver_opts", MapOf(Scalar)), ("labels", Labels), Extension,
         ("ipam", Fields("driver", ("config", ListOf(Fields("subnet ip_range gateway", ("aux_addresses", MapOf(Scalar))))))));
 
-    private static readonly Shape Document = Fields("", ("services", MapOf(Service)), ("networks", MapOf(Network)),
+    private static readonly Shape Document = Fields("", ("services", MapOf(Service)), ("networks", MapOf(Network)), ("volumes", Searched),
+        Extension,
         ("include", ListOf(Either(Scalar, Fields("project_directory", ("path", ScalarOrList), ("env_file", ScalarOrList))))));
 
     public MapNode Read(MapNode document) => (MapNode)Document(this, document)!;

@@ -15,8 +15,11 @@ internal sealed record ConvertedService(SourceService Source, string? Name, IRea
 /// <summary>What became of an application's networks and services.</summary>
 /// <param name="Networks">By Docker's name.</param>
 internal sealed record Conversion(SourceApplication Source, IReadOnlyDictionary<string, ConvertedNetwork> Networks,
-    IReadOnlyList<ConvertedService> Services)
+    IReadOnlyList<ConvertedService> Services, IReadOnlyDictionary<Workload, Placement> Placements)
 {
+    /// <returns>The new name of one of Docker's networks; null: it has none.</returns>
+    public string? RenamedNetwork(string name) => Networks.GetValueOrDefault(name)?.Name is { } renamed && renamed != name ? renamed : null;
+
     /// <summary>Adds the application's objects to <paramref name="into"/>.</summary>
     public static Conversion Run(SourceApplication application, ExistingCluster cluster, Imported into, List<Problem> problems)
     {
@@ -28,6 +31,10 @@ internal sealed record Conversion(SourceApplication Source, IReadOnlyDictionary<
             into.Note(shared.Place, $"names on the shared network '{shared.Name}' were not compared with the cluster ({cluster.Failure})",
                 "if 'apply' reports a conflict with another project, repeat the import as root on a node of the cluster");
         var networks = new NetworkConversion(cluster, into, problems).Convert(application.Networks);
-        return new Conversion(application, networks, new ServiceConversion(application, networks, cluster, into).Convert());
+        var (services, placements) = new ServiceConversion(application, networks, cluster, into).Convert(problems);
+        into.Objects.AddRange(application.FloatingVips);
+        var conversion = new Conversion(application, networks, services, placements);
+        RuntimeChanges.Note(conversion, into);
+        return conversion;
     }
 }

@@ -7,7 +7,8 @@ namespace OverlayNet.Tools.Import.Docker;
 internal static class MutualWaits
 {
     /// <summary>The services that must not get a service VIP. Adds a note for each, and for each that only may have the problem.</summary>
-    public static HashSet<SourceService> Find(IReadOnlyList<SourceService> services, Imported into)
+    /// <param name="servesStarting">The services will send traffic to a starting container if they have no other.</param>
+    public static HashSet<SourceService> Find(IReadOnlyList<SourceService> services, bool servesStarting, Imported into)
     {
         var checkedServices = services.Where(service => service is { HostUse.CheckedNames: not null, MemberOf.Count: 0 }).ToList();
         var byName = (from service in checkedServices
@@ -26,17 +27,18 @@ internal static class MutualWaits
         var certain = InCycles(uses.FindAll(use => use.IsWait));
         var possible = InCycles(uses.FindAll(use => !certain.Contains(use.From) && !certain.Contains(use.To)));
         foreach (var service in services.Where(certain.Contains))
-            into.Note(service.Place, $"service '{service.Name}' gets no service VIP, because it and its peers need each other to be healthy",
+            into.Note(service.Place,
+                $"service '{service.Name}' gets no service VIP, because it and its peers need each other to be healthy",
                 "its name resolves to its containers on every node, whatever their health, and its ports stay with Docker; to get a " +
                     $"service VIP all the same, give it the label {OverrideFile.ServiceLabel}={service.Name}");
-        foreach (var service in services.Where(possible.Contains))
+        foreach (var service in services.Where(service => !servesStarting && possible.Contains(service)))
             into.Note(service.Place, $"service '{service.Name}' and another that has a health check use each other as hosts",
                 "if its check needs the other, and the other's check needs it, remove one of the two checks: a service VIP leads only " +
                     "to healthy containers");
         foreach (var (job, server) in (from job in services
                                        from name in job.HostUse.JobNames
                                        from server in byName[name]
-                                       where !certain.Contains(server)
+                                       where !certain.Contains(server) && !servesStarting
                                        select (job, server)).Distinct())
             into.Note(job.Place, $"service '{job.Name}' cannot reach '{server.Name}' until the health check of '{server.Name}' has passed",
                 $"if that check needs the work of '{job.Name}', give '{server.Name}' a 'hostname' that differs from its name, and let " +

@@ -38,12 +38,18 @@ internal sealed class NetworkConversion(ExistingCluster cluster, Imported into, 
         {
             var (name, existing) = (names[network.Name], cluster.Network(names[network.Name]));
             var isDefined = IsDefined(network, name, existing);
-            var isInternal = isDefined && network.Scope != NetworkScope.External ? network.IsInternal : existing?.Internal == true;
-            List<Setting> settings = isDefined ? [.. Settings(network, name, existing, isInternal).OfType<Setting>()] : [];
+            var isInternal = isDefined && network.Scope != NetworkScope.External ? network.IsInternal
+                : existing?.Internal ?? network.IsInternal;
+            List<Setting> settings = isDefined ? ExtensionSettings.Over(Settings(network, name, existing, isInternal), network.Settings)
+                : [];
+            if (!isDefined && network.Settings is [var unused, ..])
+                problems.Add(
+                    new Problem(unused.Place!, $"the network '{name}' does not belong to this project, so its settings cannot apply",
+                    $"remove them, and run 'overlaynet network update {name}'"));
             converted[network.Name] = new ConvertedNetwork(name, isDefined, isInternal,
                 existing?.Subnet6 is not null || settings.Exists(setting => setting.Key == "subnet6"));
             if (isDefined)
-                defined.Add(new FileObject("networks", name, [.. settings]));
+                defined.Add(new FileObject("networks", name, [.. settings]) { Place = network.Place });
         }
         // 'apply' creates networks in the file's order, and an automatic subnet must not take one that a later network states.
         into.Objects.AddRange(defined.OrderBy(network => network.Settings.All(setting => setting.Key != "subnet")));
@@ -83,7 +89,8 @@ internal sealed class NetworkConversion(ExistingCluster cluster, Imported into, 
                         $"'overlaynet network create {name}' with them and repeat the import");
             else
                 into.Note(network.Place, $"the network '{name}' is external and is not imported",
-                    $"if 'overlaynet network ls' does not list it, run 'overlaynet network create {name}' before 'apply'");
+                    $"if 'overlaynet network ls' does not list it, run 'overlaynet network create {(network.IsInternal ? "--internal " : "")}" +
+                        $"{name}' before 'apply'");
             return cluster.IsKnown;
         }
         var set = ExistingCluster.SetOf(existing.Labels);

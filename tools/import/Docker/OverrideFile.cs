@@ -63,17 +63,17 @@ internal static class OverrideFile
 
     public static void Write(string path, Conversion conversion) => FileOps.Write(path, Text(conversion), Mode);
 
-    private static string Text(Conversion conversion)
+    public static string Text(Conversion conversion)
     {
         var body = new StringBuilder(conversion.Source.Project is { } project ? $"{ProjectMarker}{YamlText.Quoted(project)}\n" : "");
         if (conversion.Services.Count + conversion.Source.OtherPorts.Count > 0)
             body.Append("services:\n");
         foreach (var (source, name, kept, self, searchFirst) in conversion.Services)
         {
-            body.Append($"  {YamlText.Quoted(source.Key)}:\n    labels:");
-            body.Append(name is null
-                ? " {}\n"
-                : $"\n      {ServiceLabel}: {Value(string.Join(',', source.MemberOf.Prepend(name).Distinct()))}\n");
+            var labels = string.Concat(Labels(conversion, source, name).Select(label => $"\n      {label.Key}: {Value(label.Value)}"));
+            body.Append($"  {YamlText.Quoted(source.Key)}:\n    labels:{(labels.Length > 0 ? labels : " {}")}\n");
+            if (source.Restart is { } restart)
+                body.Append($"    restart: {Value(restart)}\n");
             if (kept.Count < source.Ports.Count || kept.Any(port => port.InheritsAddress))
                 body.Append($"    ports: {(kept.Count == 0 ? "!reset" : "!override")} {List(kept.Select(port => port.ToString()))}\n");
             if (self.HostName is { } hostName)
@@ -102,6 +102,18 @@ internal static class OverrideFile
             body.Append($"    name: {name}\n    external: true\n");
         }
         return $"{Marker}{Checksum(body.ToString())}\n{body}";
+    }
+
+    private static IEnumerable<(string Key, string Value)> Labels(Conversion conversion, SourceService source, string? name)
+    {
+        if (name is not null)
+            yield return (ServiceLabel, string.Join(',', source.MemberOf.Prepend(name).Distinct()));
+        // Such as traefik.docker.network, which tells a proxy which of the container's addresses to use.
+        foreach (var label in source.ContainerLabels.Where(label => label.Key.Contains("network", StringComparison.OrdinalIgnoreCase)))
+        {
+            if (label.Value is TextNode { Text: var old } && conversion.RenamedNetwork(old) is { } renamed)
+                yield return (YamlText.Quoted(label.Key), renamed);
+        }
     }
 
     private static string? SuffixAfterProject(Conversion conversion, SourceNetwork network) =>

@@ -1,5 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
+using OverlayNet.Tools.Files;
+using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Import.Docker;
 
@@ -12,10 +14,10 @@ internal sealed class ServiceConversion
     private readonly SourceApplication _application;
     private readonly IReadOnlyDictionary<string, ConvertedNetwork> _networks;
     private readonly Imported _into;
-    private readonly string? _domain;
+    private readonly ExistingCluster _cluster;
 
     // The cluster's services that an earlier import of this application created, and all others.
-    private readonly HashSet<(string Network, string Name)> _own;
+    private readonly Dictionary<(string Network, string Name), Service> _own;
     private readonly List<Service> _foreign;
 
     // By network: the names and aliases of those others, and the ones that this application asks for, with the number of services.
@@ -30,9 +32,9 @@ internal sealed class ServiceConversion
     public ServiceConversion(SourceApplication application, IReadOnlyDictionary<string, ConvertedNetwork> networks,
         ExistingCluster cluster, Imported into)
     {
-        (_application, _networks, _into, _domain) = (application, networks, into, cluster.Domain);
+        (_application, _networks, _into, _cluster) = (application, networks, into, cluster);
         var existing = ByOwnership(cluster);
-        _own = [.. existing[true].Select(entry => (entry.Network, entry.Service.Name))];
+        _own = existing[true].ToDictionary(entry => (entry.Network, entry.Service.Name), entry => entry.Service);
         _foreign = [.. existing[false].Select(entry => entry.Service)];
         _foreignNames = existing[false].GroupBy(entry => entry.Network, entry => entry.Service)
             .ToDictionary(same => same.Key, same => same.SelectMany(service => service.Aliases.Append(service.Name)).ToHashSet());
@@ -41,10 +43,10 @@ internal sealed class ServiceConversion
         _plainNames = [.. application.Services.Select(service => DockerNames.Service(service.Name))];
     }
 
-    public List<ConvertedService> Convert()
+    public (List<ConvertedService>, Dictionary<Workload, Placement>) Convert(List<Problem> problems)
     {
         // A service whose name is valid as it is has the first claim to it.
-        var withoutVip = MutualWaits.Find(_application.Services, _into);
+        var withoutVip = MutualWaits.Find(_application.Services, _cluster.KnowsPlacement && !_application.IsSwarm, _into);
         foreach (var service in _application.Services.Except(withoutVip)
             .OrderBy(service => DockerNames.Service(service.Name) != service.Name))
         {
@@ -53,12 +55,16 @@ internal sealed class ServiceConversion
             _placed.UnionWith(NetworksOf(service).Select(network => (network.Name, name)));
         }
         var publishing = new PortPublishing(_application.Services, _foreign, InputLimit.Ports.Max, _into);
-        return [.. _application.Services.Select(service => withoutVip.Contains(service)
+        var existing = _names.ToDictionary(entry => entry.Key.Workload, entry =>
+            NetworksOf(entry.Key).Select(network => _own.GetValueOrDefault((network.Name, entry.Value))).OfType<Service>()
+                .FirstOrDefault());
+        var placements = new Placements(_application, _cluster, existing.GetValueOrDefault, _into, problems).Decide();
+        return ([.. _application.Services.Select(service => withoutVip.Contains(service)
             ? new ConvertedService(service, null, service.Ports, new SelfResolution(null, []), SearchFirst(service))
-            : Convert(service, publishing))];
+            : Convert(service, publishing, placements[service.Workload]))], placements);
     }
 
-    private ConvertedService Convert(SourceService service, PortPublishing publishing)
+    private ConvertedService Convert(SourceService service, PortPublishing publishing, Placement placement)
     {
         var networks = NetworksOf(service).ToList();
         // A port is published once, through a network that has external connectivity.
@@ -78,7 +84,7 @@ internal sealed class ServiceConversion
             var ports = (network == entry ? moved.Select(port => $"{port}") : targets)
                 .Concat(service.Exposed.Except(targets)).ToList();
             InputLimit.Ports.Check(service.Place, ports.Count);
-            _into.Add("services", _names[service],
+            _into.Objects.Add(new FileObject("services", _names[service], ExtensionSettings.Over(
             [
                 new("network", network.Name),
                 Imported.Several("ports", ports),
@@ -88,8 +94,12 @@ internal sealed class ServiceConversion
                 Imported.Switch("all-addresses", service.IsDnsrr),
                 Imported.One("publish-mode", isHostMode && network == entry ? "host" : null),
                 Imported.Several("aliases", aliases),
+                Imported.One("replicas", placement.Replicas > 0 ? Text.Number(placement.Replicas) : null),
+                Imported.Several("nodes", placement.Nodes ?? []),
+                Imported.Switch("serve-starting", placement.ServeStarting),
                 Imported.Named("labels", labels),
-            ]);
+            ], service.Settings))
+            { Place = service.Place });
         }
         return new ConvertedService(service, _names[service], kept, SelfResolution.Plan(service, ownNames, _into),
             SearchFirst(service));
@@ -112,7 +122,7 @@ internal sealed class ServiceConversion
                 $"the file that --override writes sets 'dns_search', so that the name means '{name}.{network}'; " +
                     "this replaces the host's search domains");
         // With the cluster's domain, other names get their negative answer from the node and not from an upstream server.
-        return [.. clashes.Select(clash => $"{clash.Network}.{_domain}").Distinct()];
+        return [.. clashes.Select(clash => $"{clash.Network}.{_cluster.Domain}").Distinct()];
     }
 
     private List<string> Clashes(string network, string other)
@@ -131,11 +141,11 @@ internal sealed class ServiceConversion
     {
         var plain = DockerNames.Service(service.Name);
         var isFirstClaim = _claimed.Add(plain);
-        var qualified = isFirstClaim && !_application.HasGlobalServiceNames ? $"{service.Project}_{service.Name}" : service.Name;
+        var qualified = isFirstClaim && !_application.IsSwarm ? $"{service.Project}_{service.Name}" : service.Name;
         var fallbacks = new[] { DockerNames.Service(qualified), DockerNames.WithHash(plain, $"{service.Project}/{service.Name}") }
             .Where(name => IsFree(name) && !_plainNames.Contains(name)).ToList();
         // A service that was renamed keeps its name after the clash has ended, because its containers' labels have that name.
-        var chosen = fallbacks.Find(name => NetworksOf(service).Any(network => _own.Contains((network.Name, name))))
+        var chosen = fallbacks.Find(name => NetworksOf(service).Any(network => _own.ContainsKey((network.Name, name))))
             ?? (IsFree(plain) ? plain : fallbacks.FirstOrDefault())
             ?? throw new InputException(service.Place, $"service '{service.Name}' and another would be named '{plain}'", "rename one");
         if (chosen != service.Name)
@@ -185,7 +195,7 @@ internal sealed class ServiceConversion
         var unambiguous = (
             from service in _application.Services
             from attachment in service.Attachments
-            where _application.HasGlobalServiceNames || attachment.Network.Scope == NetworkScope.Project
+            where _application.IsSwarm || attachment.Network.Scope == NetworkScope.Project
             select (_networks[attachment.Network.Name].Name, DockerNames.Service(service.Name))).ToHashSet();
         return cluster.Services.ToLookup(entry => ExistingCluster.SetOf(entry.Service.Labels) is { } set
             ? sets.Contains(set)

@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts.Input;
+using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import.Docker;
 
@@ -7,8 +8,12 @@ namespace OverlayNet.Tools.Import.Docker;
 /// <param name="Project">The project or stack that the cluster file is named after; null: the file gets no name.</param>
 internal sealed record SourceApplication(string? Project, IReadOnlyList<SourceNetwork> Networks, IReadOnlyList<SourceService> Services)
 {
-    /// <summary>A service's name identifies it in the whole cluster, as in Swarm, and not only in its project.</summary>
-    public bool HasGlobalServiceNames { get; init; }
+    /// <summary>A service's name then identifies it in the whole cluster, and a container gets no traffic until it is healthy.</summary>
+    public bool IsSwarm { get; init; }
+
+    /// <summary>Of all services, also those that are on no imported network.</summary>
+    public IReadOnlyList<Workload> Workloads { get; init; } = [];
+    public IReadOnlyList<FileObject> FloatingVips { get; init; } = [];
 
     /// <summary>Services that are not imported, but whose ports would lose their address when the networks are replaced.</summary>
     public IReadOnlyList<(string Key, List<SourcePort> Ports)> OtherPorts { get; init; } = [];
@@ -43,6 +48,9 @@ internal sealed record SourceNetwork(Place Place, string Key, string Name, Netwo
     public bool? HasIPv6 { get; init; }
     public bool IsInternal { get; init; }
     public MapNode? DriverOptions { get; init; }
+
+    /// <summary>From <c>x-overlaynet</c>.</summary>
+    public IReadOnlyList<Setting> Settings { get; init; } = [];
     public IReadOnlyList<MapEntry> Labels { get; init; } = [];
 }
 
@@ -52,7 +60,18 @@ internal sealed record SourcePool(Place Place, string Subnet, string? Range, str
 /// <param name="Project">Its project or stack; null: it has none.</param>
 internal sealed record SourceService(Place Place, string Key, string Name, string? Project, IReadOnlyList<SourceAttachment> Attachments)
 {
+    public required Workload Workload { get; init; }
     public IReadOnlyList<SourcePort> Ports { get; init; } = [];
+
+    /// <summary>From <c>x-overlaynet</c>.</summary>
+    public IReadOnlyList<Setting> Settings { get; init; } = [];
+    public IReadOnlyList<MapEntry> ContainerLabels { get; init; } = [];
+
+    /// <summary>Its command and the values of its environment.</summary>
+    public IReadOnlyList<string> Texts { get; init; } = [];
+
+    /// <summary>Swarm's restart policy as Compose's <c>restart</c> takes it; null: the file's own applies.</summary>
+    public string? Restart { get; init; }
 
     /// <summary>Ports that the service declares without publishing them, as <c>--port</c> takes them.</summary>
     public IReadOnlyList<string> Exposed { get; init; } = [];

@@ -1,10 +1,15 @@
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Files;
 
 /// <summary>An object in the words of a file.</summary>
 /// <param name="Section">networks, services or vips.</param>
-internal sealed record FileObject(string Section, string Name, IReadOnlyList<Setting> Settings);
+internal sealed record FileObject(string Section, string Name, IReadOnlyList<Setting> Settings)
+{
+    /// <summary>What it was converted from; null: unknown.</summary>
+    public Place? Place { get; init; }
+}
 
 /// <summary>Writes objects as a file that <see cref="ClusterFile"/> reads.</summary>
 internal static class ClusterFileWriter

@@ -52,7 +52,11 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
         networks = [.. networks.Union(services.SelectMany(service => service.Attachments).Select(attachment => attachment.Network))];
         // If the files of two stacks may both describe a shared network, neither can own it, and so they get no name.
         var isNamed = isClusterKnown || networks.TrueForAll(network => network.Scope == NetworkScope.Project);
-        return new SourceApplication(isNamed ? stack : null, networks, services) { HasGlobalServiceNames = true };
+        return new SourceApplication(isNamed ? stack : null, networks, services)
+        {
+            IsSwarm = true,
+            Workloads = services.ConvertAll(service => service.Workload),
+        };
     }
 
     private void AddNetwork(MapNode network)
@@ -146,6 +150,10 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
                 "give it a value in the stack file before you start the containers with Compose");
         return new SourceService(service.Place, KeyOf(name, StackOf(spec)), name, StackOf(spec), attachments)
         {
+            Workload = SwarmWorkloads.Read(service.Place, KeyOf(name, StackOf(spec)), spec),
+            Restart = SwarmWorkloads.Restart(spec),
+            ContainerLabels = container?.Map("Labels")?.Entries ?? [],
+            Texts = [.. (container?.List("Env") ?? []).Concat(container?.List("Args") ?? []).OfType<TextNode>().Select(one => one.Text)],
             Ports = ports,
             IsDnsrr = spec.Map("EndpointSpec")?.Text("Mode")?.ToLowerInvariant() == "dnsrr",
             Labels = Labels(spec),

@@ -17,6 +17,12 @@ public abstract class ImportFixture : IAsyncLifetime
     /// <summary>Whether the import can read <see cref="Registry"/>.</summary>
     protected bool IsOnline { get; set; } = true;
 
+    /// <summary>What each node's Docker has. The import runs on n1.</summary>
+    protected ProjectHost[] Hosts { get; } = [new() { Node = "n1", DockerId = "1" }, new() { Node = "n2", DockerId = "2" }];
+
+    /// <summary>Beyond those of release 0.2.</summary>
+    protected virtual string[] Features => [];
+
     public async Task InitializeAsync()
     {
         (_fixture, _daemon) = (await RegistryFixture.StartAsync(nodes: 0), await FakeDaemon.Start());
@@ -24,7 +30,7 @@ public abstract class ImportFixture : IAsyncLifetime
         {
             await _fixture.Registry.Nodes.RegisterAsync(RegistryFixture.Node(number) with
             {
-                Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature],
+                Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, .. Features],
                 Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
             });
         }
@@ -51,6 +57,8 @@ public abstract class ImportFixture : IAsyncLifetime
     protected Task<(int Code, string Output, string Error)> TryImport(params string[] arguments)
     {
         _daemon.On("GET /v1/snapshot", JsonSerializer.Serialize(Registry.Current.ToContract(), OverlayNetJson.Default.RegistrySnapshot));
+        _daemon.On("GET /v1/status", $$"""{"daemon":"running","nodeId":"{{RegistryFixture.Node(1).Id}}","version":"1"}""");
+        _daemon.On("POST /v1/compose/find", JsonSerializer.Serialize([.. Hosts], OverlayNetJson.Default.ListProjectHost));
         return Cli.Run(["--socket", IsOnline ? _daemon.Socket : PathOf("absent.sock"), "import", .. arguments]);
     }
 

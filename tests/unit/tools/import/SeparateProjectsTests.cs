@@ -159,6 +159,7 @@ public sealed class SeparateProjectsTests : ImportFixture
               "web":
                 labels:
                   overlaynet.service: "blog_web"
+                restart: "always"
                 ports: !override ["81"]
                 networks: ["blog_web-ingress"]
             networks:

@@ -51,6 +51,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         ["service --failover"] = "east | nearest",
         ["service --vip"] = "10.10.0.77",
         ["service --vip6"] = "fd00:10::77",
+        ["service --node"] = "n1 | n2 n1",
         ["service --alias"] = "www | a_b c",
         ["service --allow-from"] = "192.0.2.0/24 | 198.51.100.7/32 2001:db8::/32",
         ["service --health"] = "tcp:80 | http:8080/ready?a=b | ttl:30s | exec:/bin/true",
@@ -137,6 +138,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
             await registry.Nodes.RegisterAsync(RegistryFixture.Node(number) with
             {
                 Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, NewCapabilities.AllPortsFeature,
+                    ServiceOptions.PlacementFeature,
                     NewCapabilities.AllAddressesFeature, NewCapabilities.PublishingFeature, NewCapabilities.VipMigrationFeature],
                 Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
             });
@@ -408,7 +410,8 @@ public sealed class OptionPropertyTests : IAsyncLifetime
             "service" => JsonSerializer.SerializeToNode(Resolve.Service(registry.Current, "it"), Kinds.Service.Json),
             _ => JsonSerializer.SerializeToNode(Resolve.Vip(registry.Current, "it"), Kinds.Vip.Json),
         })!.AsObject();
-        foreach (var field in (string[])["id", "gatewayMac", "givenUp"])
+        // These record the object's history, not its settings.
+        foreach (var field in (string[])["id", "gatewayMac", "givenUp", "formerlyPublished"])
             stored.Remove(field);
         // A server that was healthy before the service had a check stays healthy until the check fails.
         foreach (var server in stored["backends"]?.AsArray().SelectMany(backend => backend!["servers"]!.AsArray()) ?? [])

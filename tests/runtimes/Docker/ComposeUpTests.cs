@@ -1,0 +1,146 @@
+using System.Text.Json.Nodes;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Runtimes;
+
+namespace OverlayNet.RuntimeTests.Docker;
+
+/// <summary><c>overlaynet compose</c> on two hosts, with real sshd, dockerd and Compose.</summary>
+public sealed class ComposeUpTests(DockerCluster cluster) : IClassFixture<DockerCluster>, IDisposable
+{
+    // A server without a HEALTHCHECK, which takes a moment to open its port.
+    private const string Box = $$"""
+        x-box: &box
+          image: {{Images.Busybox}}
+          stop_signal: SIGKILL
+          command: [sh, -c, "mkdir -p /www; echo $$SAYS >>/www/index.html; sleep 2; exec httpd -f -h /www"]
+        """;
+
+    private readonly OperatorShell _shell = new(cluster);
+    private string _project = "";
+
+    public void Dispose()
+    {
+        _shell.Run(1, _project, "overlaynet compose down --volumes");
+        _shell.Dispose();
+    }
+
+    [Fact]
+    public void One_replica_on_one_host_is_updated_without_a_failed_request()
+    {
+        Project("single", "web: {<<: *box, environment: {SAYS: $V}, ports: ['8601:80'], x-overlaynet: {drain: 5s}}");
+        Up("V=one");
+        using var load = BackgroundProcess.In(cluster.Cluster.Outside, "sh", "-c",
+            "while :; do curl -sS -m 5 http://192.0.2.2:8601/ 2>&1; sleep 0.05; done").Says("one");
+
+        Assert.Contains("web: replace single-web-1 on node1", Up("V=two"), StringComparison.Ordinal);
+
+        Assert.Equal(["one", "two"], load.Says("two").Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Distinct());
+        Assert.Equal(["web node1"], Running());
+        Assert.Contains("single is up to date: 1 container on 1 host", Up("V=two"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_database_starts_where_its_volume_is_and_nowhere_else()
+    {
+        cluster.Hosts[1].Run("run", "--rm", "--network", "none", "-v", "store_data:/www", Images.Busybox, "sh", "-c",
+            "echo orders >/www/index.html");
+        Project("store", """
+            db: {<<: *box, restart: always, environment: {SAYS: $V}, volumes: ['data:/www']}
+            migrate: {<<: *box, depends_on: [db], command: [sh, -c, 'until wget -qO- http://db/; do sleep 1; done; sleep 2']}
+            app: {<<: *box, deploy: {mode: global}, depends_on: {migrate: {condition: service_completed_successfully}}}
+            """, "volumes: {data: }");
+
+        Assert.Matches("(?s)can run only on node2, which has its data.*migrate-1 on node1 has finished.*app-1 on node1 is ready",
+            Up("V=one"));
+
+        Assert.Equal(["app node1", "app node2", "db node2"], Running());
+        Assert.Empty(cluster.Hosts[0].Run("volume", "ls", "--quiet", "--filter", "name=store_data").Lines);
+        Wait.Until("the job is no outage",
+            () => Run("overlaynet status").Output.Contains("nothing needs attention", StringComparison.Ordinal),
+            seen: () => Run("overlaynet status").Output);
+        Assert.Contains("db: stop and replace store-db-1 on node2, with no way back", Up("V=two"), StringComparison.Ordinal);
+
+        cluster.Hosts[0].Run("run", "-d", "--name", "second", "--network", "store-default", "--label", "overlaynet.service=db",
+            Images.Busybox,
+            "sh", "-c", ServicePool.Server("empty"));
+        Wait.Until("it is an error", () => Run("overlaynet doctor --quick").Output.Contains("second on node1", StringComparison.Ordinal));
+        Assert.Equal("orders one two orders one two",
+            string.Join(' ', cluster.Hosts[0].Exec("store-app-1", "wget", "-qO-", "http://db/", "http://db/").Lines));
+        cluster.Hosts[0].Run("rm", "--force", "second");
+
+        cluster.Manager.Cli("node", "drain", "node2");
+        var refused = Run("V=three overlaynet compose up");
+        cluster.Manager.Cli("node", "activate", "node2");
+        Assert.Matches("(?s)exit code 1.*service 'db' can run only on node2", $"{refused}");
+
+        Assert.Contains("kept on node2: volume store_data", Run("overlaynet compose down").Succeeded().Output, StringComparison.Ordinal);
+        Assert.Equal(("", ""), (string.Concat(Running()), cluster.Manager.Cli("network", "ls", "-q", "--filter", "name=store").Text));
+        Assert.Single(cluster.Hosts[1].Run("volume", "ls", "--quiet", "--filter", "name=store_data").Lines);
+    }
+
+    [Fact]
+    public void A_killed_update_is_finished_by_the_next_run_and_a_failed_one_goes_back()
+    {
+        Project("again", """
+            web: {<<: *box, environment: {SAYS: $V}, deploy: {replicas: 2}, expose: ['80'], x-overlaynet: {drain: '${DRAIN:-5s}'}}
+            last: {<<: *box, depends_on: [web], expose: ['80'], entrypoint: [sh, -c, '${CRASH:-} exec "$$@"', sh]}
+            """);
+        Up("V=one");
+        using (var killed = _shell.Start(1, _project, "env V=two overlaynet compose up"))
+        {
+            Wait.Until("a container is ready", () => killed.Output.Contains("is ready", StringComparison.Ordinal), TimeSpan.FromMinutes(2));
+            killed.Kill();
+        }
+
+        Up("V=two");
+        var updated = Ids();
+        Assert.Equal(["last node1", "web node1", "web node2"], Running());
+        var failed = Run("V=three DRAIN=6s CRASH='echo boom; exit 3;' overlaynet compose up");
+
+        Assert.Matches("(?s)exit code 1.*exited with code 3.*boom.*went back to the previous containers", $"{failed}");
+        Assert.Equal(updated, Ids());
+        Assert.Equal(["two", "two"], cluster.Hosts[0].Exec("again-last-1", "wget", "-qO-", "http://web/", "http://web/").Lines);
+        Assert.Contains("is up to date", Up("V=two"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Every_host_is_checked_before_any_change_and_a_local_image_is_copied()
+    {
+        cluster.Hosts[0].Run("import", "--change", "ENV OWN=1", Images.Tar(Images.Busybox), "own:1");
+        const string web =
+            "web: {<<: *box, image: '${IMAGE:-own:1}', deploy: {replicas: 2}, volumes: ['${FILE:-./compose.yaml}:/file:ro']}";
+        Project("checked", web, "x-overlaynet: {hosts: {node2: '${URL:-ssh://192.0.2.2}'}}");
+        foreach (var (setting, says) in new[]
+        {
+            ("URL=ssh://192.0.2.2:23", "cannot reach Docker on node2"), ("FILE=./absent", "node2 lacks /"),
+            ("IMAGE=localhost:1/absent", "cannot get the image"),
+        })
+            Assert.Matches($"(?s)exit code [12].*{says}", $"{Run($"{setting} overlaynet compose up")}");
+        Assert.Contains("image own:1: copy to node2", Run("overlaynet compose up --dry-run").Succeeded().Output, StringComparison.Ordinal);
+        Assert.Equal("", cluster.Manager.Cli("network", "ls", "-q", "--filter", "name=checked").Text + string.Concat(Ids()));
+
+        Up("");
+        // The same names in a second project.
+        Run("overlaynet compose -p twin up").Succeeded();
+        Run("overlaynet compose -p twin down").Succeeded();
+
+        Assert.Equal(["web node1", "web node2"], Running());
+    }
+
+    private void Project(string name, string services, string rest = "")
+    {
+        _project = Directory.CreateDirectory($"{_shell.Folder}/{name}").FullName;
+        File.WriteAllText($"{_project}/compose.yaml", $"{Box}\nservices:\n  {services.ReplaceLineEndings("\n  ")}\n{rest}\n");
+    }
+
+    private CommandResult Run(string command) => _shell.Run(1, _project, command);
+
+    private string Up(string variables) => Run($"{variables} overlaynet compose up").Succeeded().Output;
+
+    private JsonArray List() => JsonNode.Parse(Run("overlaynet compose ps --json").Succeeded().Output)!.AsArray();
+
+    private List<string> Ids() => [.. List().Select(container => $"{container!["id"]} {container["state"]}")];
+
+    private List<string> Running() =>
+        [.. List().Where(container => (string?)container!["state"] == "running").Select(one => $"{one!["service"]} {one["node"]}")];
+}
