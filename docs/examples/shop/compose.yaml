@@ -1,10 +1,13 @@
-# A reverse proxy, an application and its database. docs/start/tutorial.md deploys them on two hosts.
+# A reverse proxy, an application and its database. docs/start/tutorial.md deploys them on three hosts.
 name: shop
 
 services:
   proxy:
     image: nginx:alpine
     restart: always
+    deploy:
+      mode: global
+    depends_on: [app]
     ports:
       - "443:443"
     volumes:
@@ -18,8 +21,17 @@ services:
     image: shop-app:${VERSION:-1}
     build: app
     restart: always
+    deploy:
+      replicas: ${REPLICAS:-2}
+    depends_on:
+      db: {condition: service_healthy}
+    # A download takes 45 s, and may finish after the stop signal.
+    stop_grace_period: 1m
+    x-overlaynet:
+      drain: 5s
     environment:
       VERSION: ${VERSION:-1}
+      PORT: ${PORT:-8000}
       PGHOST: db
       PGUSER: postgres
       PGPASSWORD: ${DB_PASSWORD:?set it in .env}

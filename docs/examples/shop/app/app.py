@@ -1,19 +1,35 @@
-"""Answers each request with its version, its host name and the time from the database."""
+"""Answers each request with its version, its host name and the time from the database. /download is a slow response."""
 import os
 import signal
 import socket
 import threading
+import time
 from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import psycopg2  # type: ignore[import]
 
+DOWNLOAD_SECONDS = 45
+stopping = threading.Event()
+
 
 class Handler(BaseHTTPRequestHandler):
+    protocol_version = 'HTTP/1.1'
+    # An idle keep-alive connection must not hold up a stop.
+    timeout = 10
+
     def do_GET(self) -> None:
         if self.path == '/healthz':
             self.answer(200, 'ok')
-            return
+        elif self.path == '/download':
+            self.begin(200, DOWNLOAD_SECONDS)
+            for _ in range(DOWNLOAD_SECONDS):
+                self.wfile.write(b'.')
+                time.sleep(1)
+        else:
+            self.ask_database()
+
+    def ask_database(self) -> None:
         try:
             # The PG... variables of the environment say where the database is.
             with closing(psycopg2.connect(connect_timeout=5)) as database, database.cursor() as cursor:
@@ -23,9 +39,17 @@ class Handler(BaseHTTPRequestHandler):
             self.answer(503, str(error))
 
     def answer(self, status: int, text: str) -> None:
+        body = f'{text}\n'.encode()
+        self.begin(status, len(body))
+        self.wfile.write(body)
+
+    def begin(self, status: int, length: int) -> None:
         self.send_response(status)
+        self.send_header('Content-Length', str(length))
+        # The client's next request then opens a connection to another container.
+        if stopping.is_set():
+            self.send_header('Connection', 'close')
         self.end_headers()
-        self.wfile.write(f'{text}\n'.encode())
 
 
 class Server(ThreadingHTTPServer):
@@ -34,6 +58,11 @@ class Server(ThreadingHTTPServer):
     request_queue_size = 128
 
 
-with Server(('', 8000), Handler) as server:
-    signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=server.shutdown).start())
+def stop(*_: object) -> None:
+    stopping.set()
+    threading.Thread(target=server.shutdown).start()
+
+
+with Server(('', int(os.environ['PORT'])), Handler) as server:
+    signal.signal(signal.SIGTERM, stop)
     server.serve_forever(poll_interval=0.05)
