@@ -118,6 +118,9 @@ public sealed record NodeObservations
     /// <summary>Those of <see cref="BrokenPaths"/> that still pass small packets.</summary>
     public IReadOnlyList<string>? SmallPacketPaths { get; init; }
 
+    /// <summary>The overlay paths that work, but lose many packets, named like <see cref="BrokenPaths"/>.</summary>
+    public IReadOnlyList<string>? LossyPaths { get; init; }
+
     /// <summary>For each container that keeps restarting, and each of its services: the service's id, a space and its name.</summary>
     public IReadOnlyList<string>? RestartingContainers { get; init; }
 
@@ -138,7 +141,8 @@ public sealed record NodeObservations
         && AreEqual(UnreachablePeerNodes, other.UnreachablePeerNodes) && AreEqual(FailingBackends, other.FailingBackends)
         && AreEqual(SilentVips, other.SilentVips) && AreEqual(SmallPacketPaths, other.SmallPacketPaths)
         && AreEqual(UnansweredVips, other.UnansweredVips) && AreEqual(ContestedVips, other.ContestedVips)
-        && AreEqual(RestartingContainers, other.RestartingContainers) && AreEqual(FinishedJobs, other.FinishedJobs);
+        && AreEqual(RestartingContainers, other.RestartingContainers) && AreEqual(FinishedJobs, other.FinishedJobs)
+        && AreEqual(LossyPaths, other.LossyPaths);
 
     public override int GetHashCode() => Starting.GetHashCode();
 

@@ -32,6 +32,12 @@ public sealed record ManagerReport
     /// <summary>The nodes that send their heartbeats to it.</summary>
     public IReadOnlyList<NodeBeat> Beats { get; set; } = [];
 
+    /// <summary>The ids of the managers whose reports it misses; null: none.</summary>
+    public IReadOnlyList<string>? Unheard { get; init; }
+
+    /// <summary>By id, the <see cref="Beats"/> of each manager that another one misses and this one hears; null: none.</summary>
+    public IReadOnlyDictionary<string, List<NodeBeat>>? Relayed { get; init; }
+
     /// <inheritdoc cref="ManagersView.StoreToken"/>
     public string? StoreToken { get; init; }
 }

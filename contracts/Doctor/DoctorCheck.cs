@@ -17,6 +17,9 @@ public static class Severity
 /// <summary>The values of <see cref="Finding.About"/>.</summary>
 public static class Subjects
 {
+    /// <summary>Several nodes of this cluster hold one floating VIP.</summary>
+    public const string SplitBrain = "split-brain";
+
     public const string Managers = "managers", VxlanDevice = "vxlan-device", Underlay = "underlay";
 
     /// <summary>The other node's host does not answer on the underlay either.</summary>

@@ -73,6 +73,7 @@ internal sealed class NodeReading : IDisposable
                 BackendsOf = service => !node.Status!.ManagersReachable ? null
                     : Wait(() =>
                         api.CallAsync(ServicesApi.Backends.For(service.Id), cancellation)),
+                Firewall = () => Wait(() => api.CallAsync(DaemonApi.Firewall, cancellation)),
                 Own = () => Wait(() => api.CallAsync(DaemonApi.Doctor, cancellation)),
             });
         }

@@ -144,7 +144,11 @@ internal sealed class RecoveryFindings(
         var missing = string.Join(' ', Known.Managers.Select(node => node.Name).Except(running));
         var command = best is null ? $"restore --force {backup?.File.FullName ?? "BACKUP"}"
             : missing.Length > 0 ? $"recover --destroyed {missing}" : "recover";
-        return (missing.Length > 0 ? $"start the managers {missing}; if they are lost for good" : "too few managers have usable data") +
+        var withData = views.Count(view => view.HasData) + (own.Store.HasData ? 1 : 0);
+        return (missing.Length > 0 ? $"start the managers {missing}; if they are lost for good"
+            : withData * 2 > Known.Managers.Count() ? "the managers run and have their data, so a firewall may block etcd's ports " +
+                "between them, which 'overlaynet doctor' tests; only if those are open"
+            : "too few managers have usable data") +
             (best is null && backup is not null ? $", and unless you have a backup from after {backup.TakenAt:u}" : "") +
             (expired.Count > 0 ? $", and if 'overlaynet status' on {string.Join(", ", expired)} (expired) says it has no data" : "") +
             $", run: overlaynet {command}";

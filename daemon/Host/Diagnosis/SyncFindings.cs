@@ -54,7 +54,7 @@ internal sealed class SyncFindings(NodeContext local, Heartbeat heartbeat, Recon
                 "the managers have lost their majority, so changes are refused and new containers cannot attach",
                 released.Count > 0 ? $"these floating VIPs go down without a majority: {string.Join(", ", released)}" : null,
                 "start the managers that 'overlaynet node ls --managers' lists as unreachable; if they are lost for good, " +
-                    "see 'overlaynet recover --help'");
+                    "see 'overlaynet recover --help'").Concerning(released.Select(Subjects.Vip));
         }
         if (snapshot.Revision - reconciler.AppliedRevision > 0)
         {

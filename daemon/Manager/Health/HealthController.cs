@@ -113,9 +113,10 @@ internal sealed class HealthController(ClusterRegistry registry, HostProber host
         lock (_lock)
         {
             var input = ReadInput(registry.Current);
-            // Results from before a node's silence must not readmit its backends when it returns.
-            foreach (var node in input.SilentNodes)
-                _reports.ForgetResults(node.Id);
+            // Results from before a node's silence must not readmit its backends when it returns. Nor may those that are no longer
+            // renewed contradict the managers that still get the node's reports.
+            foreach (var id in input.SilentNodes.Select(node => node.Id).Concat(_reports.NodeIds.Where(registry.Heartbeats.IsRelayed)))
+                _reports.ForgetResults(id);
             var suspects = _confirmations.Update(input, SuspectPolicy.Find(input, _externalProbers.Of));
             var decisions = new List<BackendDecision>();
             foreach (var service in suspects.GroupBy(suspect => suspect.Backend.ServiceId ?? ""))

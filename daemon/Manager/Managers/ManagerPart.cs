@@ -60,7 +60,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         };
         _loops = new LoopGroup(time);
         Health = new HealthSharing(() => Snapshot, NodeId, _http, time, _loops.Stopping);
-        Peers = new ManagerPeers(() => Snapshot, Report, heartbeats => Registry?.Heartbeats.HeardElsewhere(heartbeats), _http, time);
+        Peers = new ManagerPeers(() => Snapshot, Report, (beats, relayed) => Registry?.Heartbeats.HeardElsewhere(beats, relayed), _http,
+            time);
         Propagation = new Propagation(() => Peers.ExchangeSoon(_loops.Stopping), time);
         Rollback = new RollbackRepair(Store, Peers, time);
         Backups = new BackupSchedule(

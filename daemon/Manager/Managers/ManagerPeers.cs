@@ -10,12 +10,17 @@ namespace OverlayNet.Daemon.Managers;
 
 /// <summary>
 /// What managers tell each other, once a second and all at once: how they are, and whose heartbeats they hear. A slow or dead one
-/// delays nobody: each has a time limit of its own.
+/// delays nobody: each has a time limit of its own. Two managers that cannot reach each other get each other's heartbeats through a third.
+/// Otherwise each would declare the other's nodes down, and undo what the other writes.
 /// </summary>
-internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> own, Action<IEnumerable<NodeBeat>> heard, HttpClient http,
-    TimeProvider time)
+/// <param name="heard">Takes heartbeats, and whether they were relayed.</param>
+internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> own, Action<IEnumerable<NodeBeat>, bool> heard,
+    HttpClient http, TimeProvider time)
 {
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1), CallTimeout = TimeSpan.FromSeconds(1.5);
+
+    // Early enough for relayed heartbeats to arrive before their nodes' backends are withdrawn.
+    private static readonly TimeSpan MissedAfter = TimeSpan.FromSeconds(1.2);
     private readonly ConcurrentDictionary<string, (long At, ManagerReport Report)> _reports = new();
     private readonly ConcurrentDictionary<string, byte> _exchanging = new();
 
@@ -34,9 +39,9 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
         // A backup that someone restored on a test host has a manager's id and a later generation, but must not replace this store.
         if (report.Address?.Equals(registry().Nodes.GetValueOrDefault(report.NodeId)?.Address) == false)
             return own();
-        _reports[report.NodeId] = (time.GetTimestamp(), report);
-        heard(report.Beats);
-        return own();
+        var mine = own();
+        Store(report, mine.NodeId);
+        return WithRelay(mine);
     }
 
     public Loop Watch(string nodeId) => new("managers", Period, stop => ExchangeWithOthersAsync(nodeId, stop)) { IsFixedRate = true };
@@ -44,8 +49,9 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
     /// <summary>Exchanges reports with every manager but this one, and waits until each has answered or timed out.</summary>
     public Task ExchangeWithOthersAsync(string nodeId, CancellationToken cancel)
     {
-        var report = new Lazy<byte[]>(() => JsonSerializer.SerializeToUtf8Bytes(own(), ManagersJson.Default.ManagerReport));
-        return Task.WhenAll(registry().Managers.Where(node => node.Id != nodeId).Select(node => ExchangeAsync(node, report.Value, cancel)));
+        var report = new Lazy<byte[]>(() => JsonSerializer.SerializeToUtf8Bytes(WithRelay(own()), ManagersJson.Default.ManagerReport));
+        return Task.WhenAll(registry().Managers.Where(node => node.Id != nodeId).Select(node =>
+            ExchangeAsync(node, nodeId, report.Value, cancel)));
     }
 
     /// <summary>Starts an extra exchange with each manager that answers and has none under way, to learn its newest heartbeats.</summary>
@@ -59,11 +65,38 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
         }
     }
 
+    private void Store(ManagerReport report, string ownId)
+    {
+        _reports[report.NodeId] = (time.GetTimestamp(), report);
+        heard(report.Beats, false);
+        foreach (var (manager, beats) in report.Relayed ?? new Dictionary<string, List<NodeBeat>>())
+        {
+            if (manager != ownId && IsMissed(manager))
+                heard(beats, true);
+        }
+    }
+
+    /// <summary>Only first-hand heartbeats are relayed. Each hop makes one look newer, so it must never come back.</summary>
+    private ManagerReport WithRelay(ManagerReport mine)
+    {
+        var unheard = registry().Managers.Select(node => node.Id).Where(id => id != mine.NodeId && IsMissed(id)).ToList();
+        var relayed = new Dictionary<string, List<NodeBeat>>();
+        foreach (var id in Reports.SelectMany(report => report.Unheard ?? []))
+        {
+            if (Last(id) is var (report, age) && age < Fresh)
+                relayed[id] = [.. report.Beats.Select(beat => beat with { AgeMs = beat.AgeMs + age.TotalMilliseconds })];
+        }
+        return mine with { Unheard = unheard.Count > 0 ? unheard : null, Relayed = relayed.Count > 0 ? relayed : null };
+    }
+
+    private bool IsMissed(string nodeId) => !(Last(nodeId)?.Age < MissedAfter);
+
     private async Task ExchangeOnceAsync(Node node, CancellationToken cancel)
     {
         try
         {
-            await ExchangeAsync(node, JsonSerializer.SerializeToUtf8Bytes(own(), ManagersJson.Default.ManagerReport), cancel);
+            var mine = WithRelay(own());
+            await ExchangeAsync(node, mine.NodeId, JsonSerializer.SerializeToUtf8Bytes(mine, ManagersJson.Default.ManagerReport), cancel);
         }
         finally
         {
@@ -71,7 +104,7 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
         }
     }
 
-    private async Task ExchangeAsync(Node node, byte[] report, CancellationToken cancel)
+    private async Task ExchangeAsync(Node node, string ownId, byte[] report, CancellationToken cancel)
     {
         using var timeout = cancel.WithTimeout(CallTimeout);
         try
@@ -82,8 +115,7 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
                 return;
             var answer = JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(timeout.Token),
                 ManagersJson.Default.ManagerReport)!;
-            _reports[answer.NodeId] = (time.GetTimestamp(), answer);
-            heard(answer.Beats);
+            Store(answer, ownId);
         }
         catch (Exception e) when (e is HttpRequestException or OperationCanceledException or JsonException or IOException)
         {

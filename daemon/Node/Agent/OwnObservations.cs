@@ -54,6 +54,7 @@ internal sealed class OwnObservations(
             ContestedVips = Sorted(table.ContestedVips.Keys),
             BrokenPaths = Sorted(paths.Select(path => path.Name)),
             SmallPacketPaths = Sorted(from path in paths where path.State == PathState.SmallPackets select path.Name),
+            LossyPaths = Sorted(table.LossyPaths.Take(MaxPaths).Select(path => NodeObservations.PathTo(path.NodeId, path.Encrypted))),
             RestartingContainers = Sorted(exits[false].SelectMany(exit => exit.ServiceIds, (exit, id) => $"{id} {exit.Name}")),
             FinishedJobs = Sorted(exits[true].SelectMany(exit => exit.ServiceIds).Distinct()),
             FailingBackends = Sorted(table.FailingExternals),

@@ -39,10 +39,14 @@ public static class CheckPlan
                     || (allExternals && IsUsedOn(snapshot, nodeId, backend))))
             {
                 var service = snapshot.Services[backend.ServiceId!];
+                // Containers' connections pass the host's forwarding rules, which the host's own do not.
+                var own = snapshot.NodeEndpoint(nodeId, service.NetworkId);
+                var source = backend.Address4 is null ? own?.Address6 : own?.Address4;
+                var netns = source is null ? "" : ObjectNames.Netns(nodeId, snapshot.Networks[service.NetworkId]);
                 PlannedCheck Plan(HealthCheck one) => new(backend.Id, one, backend.Address!,
-                    one.Port != 0 ? one.Port : backend.PortFor(HealthTargets.PortOf(service, one)), Netns: "", Source: null, TaskNetns: "",
+                    one.Port != 0 ? one.Port : backend.PortFor(HealthTargets.PortOf(service, one)), netns, source, TaskNetns: "",
                     service.Name, Own: true, backend.IsPassing, Eager: backend.State == EndpointState.Starting, Reach: false);
-                checks[backend.Id] = backend.Checks.Skip(1).Select(own => Plan(own.Check)).Prepend(Plan(check)).Reverse()
+                checks[backend.Id] = backend.Checks.Skip(1).Select(further => Plan(further.Check)).Prepend(Plan(check)).Reverse()
                     .Aggregate((next, plan) => plan with { Next = next });
             }
         }

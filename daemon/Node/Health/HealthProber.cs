@@ -132,7 +132,7 @@ internal sealed partial class HealthProber : IDisposable
         {
             // Only those in use: what was withdrawn long ago says nothing of this node, nor does what others wonder about or what lies
             // outside.
-            var own = _targets.Values.Where(target => target is { Last: not null, Plan: { Own: true, InUse: true, Netns.Length: > 0 } })
+            var own = _targets.Values.Where(target => target is { Last: not null, Plan: { Own: true, InUse: true, TaskNetns.Length: > 0 } })
                 .ToList();
             var silent = own.Count(target => target.Last!.Outcome == CheckOutcome.NoAnswer);
             return (own.Count, silent, ProberTrust.Distrusted(own.Count, silent));

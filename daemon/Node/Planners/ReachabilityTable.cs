@@ -29,6 +29,9 @@ public sealed record ReachabilityTable
 
     public ImmutableDictionary<NodePath, PathState> BrokenPaths { get; init; } = [];
 
+    /// <summary>Paths that are up, but lose many packets. They are reported, and still used.</summary>
+    public ImmutableHashSet<NodePath> LossyPaths { get; init; } = [];
+
     /// <summary>Ids of the external backends that pass according to the registry, and fail this node's own check.</summary>
     public ImmutableHashSet<string> FailingExternals { get; init; } = [];
 
@@ -77,7 +80,8 @@ public sealed record ReachabilityTable
     public bool Equals(ReachabilityTable? other) => ReferenceEquals(this, other) || (other is not null
         && AreEqual(BrokenPaths, other.BrokenPaths) && FailingExternals.SetEquals(other.FailingExternals)
         && AreEqual(BackendStates, other.BackendStates) && UnansweredVips.SetEquals(other.UnansweredVips)
-        && AreEqual(ContestedVips, other.ContestedVips) && AreEqual(YieldedVips, other.YieldedVips));
+        && AreEqual(ContestedVips, other.ContestedVips) && AreEqual(YieldedVips, other.YieldedVips)
+        && LossyPaths.SetEquals(other.LossyPaths));
 
     public override int GetHashCode() => BrokenPaths.Count;
 

@@ -52,7 +52,12 @@ internal sealed class PathProber(IClusterView cluster, ReachabilityStore store, 
         var (before, snapshot) = (store.Table.BrokenPaths, _paths.Of!);
         _answering = [.. _paths.Targets.Keys.Where(path => _schedule[new(path, false)].IsAnswering)];
         var states = _paths.Targets.Keys.ToDictionary(path => path, path => StateOf(path, before.GetValueOrDefault(path)));
-        store.Update(table => table with { BrokenPaths = states.Where(path => path.Value != PathState.Up).ToImmutableDictionary() });
+        store.Update(table => table with
+        {
+            BrokenPaths = states.Where(path => path.Value != PathState.Up).ToImmutableDictionary(),
+            LossyPaths = [.. states.Keys.Where(path =>
+                ProbeHistory.IsLossy(_schedule[new(path, false)], _schedule[new(path, true)], table.LossyPaths.Contains(path)))],
+        });
         foreach (var (path, state) in states.Where(path => path.Value != before.GetValueOrDefault(path.Key)))
         {
             events(Kinds.Node, state == PathState.Up ? "path-up" : "path-down", snapshot.Nodes[path.NodeId].Name,

@@ -22,6 +22,19 @@ internal readonly record struct ProbeHistory(bool IsUp, uint Results, bool WasEv
     /// <summary>It answers now. <see cref="IsUp"/> also holds before the first probe, and while it falls.</summary>
     public bool IsAnswering => IsUp && WasEverAnswered && AnswersIn(RoundsToRise) > 0;
 
+    /// <summary>
+    /// Whether a path loses about a third of the round trips or more, by its two probes. The misses of an outage follow each other, so
+    /// they do not count.
+    /// </summary>
+    public static bool IsLossy(ProbeHistory one, ProbeHistory other, bool wasLossy)
+    {
+        const int minMisses = 22, minGaps = 8, roundsToClear = 6;
+        static int Gaps(uint results) => BitOperations.PopCount(~results & (results >> 1));
+        return one.AnswersIn(roundsToClear) + other.AnswersIn(roundsToClear) < 2 * roundsToClear && one.IsUp && other.IsUp
+            && (wasLossy || (BitOperations.PopCount(~one.Results) + BitOperations.PopCount(~other.Results) >= minMisses
+                && Gaps(one.Results) + Gaps(other.Results) >= minGaps));
+    }
+
     public ProbeHistory Add(bool isAnswered)
     {
         var next = new ProbeHistory(IsUp, (Results << 1) | (isAnswered ? 1u : 0), WasEverAnswered || isAnswered);

@@ -34,10 +34,17 @@ internal static class NodeHealth
         : node.Store == ManagerStores.Closed ? Down("its cluster database is not working, so it does not vote", DoctorChecks.ManagerDown)
         : Ok("it serves the cluster database");
 
-    private static Assessment OfPaths(Snapshot snapshot, List<(string Other, bool PassesSmallPackets)> paths) =>
-        Degraded(
-            $"the overlay {(paths.TrueForAll(path => path.PassesSmallPackets) ? "loses full-size packets" : "does not work")} " +
-            $"between it and {List(paths.Select(path => snapshot.Nodes[path.Other].Name))}", DoctorChecks.VxlanPath);
+    private static Assessment OfPaths(Snapshot snapshot, List<(string Other, PathFault Fault)> paths)
+    {
+        var fault = paths.Max(path => path.Fault) switch
+        {
+            PathFault.Lossy => "loses many packets",
+            PathFault.SmallPackets => "loses full-size packets",
+            _ => "does not work",
+        };
+        return Degraded($"the overlay {fault} between it and {List(paths.Select(path => snapshot.Nodes[path.Other].Name))}",
+            DoctorChecks.VxlanPath);
+    }
 
     private static bool HasJustJoined(Node node) => node is { State: NodeState.Ready, Features: [] };
 }

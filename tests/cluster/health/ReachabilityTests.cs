@@ -52,6 +52,54 @@ public sealed class ReachabilityTests
     }
 
     [Fact]
+    public void Heavy_loss_and_a_host_that_does_not_forward_to_an_external_backend_show_in_the_summary()
+    {
+        using var cluster = Cluster.Start();
+        using var server = BackgroundProcess.In(cluster.Outside, Tree.Library("echo_server.py"), "ext", "81", Cluster.OutsideAddress);
+        cluster.Nodes[0].Cli("network", "create", "app");
+        cluster.Nodes[0].Cli("service", "create", "--network", "app", "--health", "tcp", "--health-interval", "500ms",
+            "--backend", $"{Cluster.OutsideAddress}:81", "ext");
+        cluster.Nodes.ToList().ForEach(node => cluster.Attach($"client{node.Index}", node, "app"));
+        cluster.Nodes.UntilHealth("service ext", "ok");
+
+        Commands.In(cluster.Nodes[1].Netns, "nft", "table inet own { chain f { type filter hook forward priority 0; policy drop; }; }")
+            .Succeeded();
+        Drop(cluster.Nodes[2], "udp dport 4789 numgen random mod 100 < 55");
+
+        cluster.Nodes.UntilHealth("service ext", "degraded", "fails its check from node2");
+        Wait.Until("the loss shows",
+            () => cluster.Nodes[0].TryCli("status").Output.Contains("loses many packets", StringComparison.Ordinal),
+            TimeSpan.FromMinutes(3));
+    }
+
+    [Fact]
+    public void Two_managers_that_cannot_reach_each_other_declare_nothing_down_and_doctor_finds_a_blocked_etcd_port()
+    {
+        using var managers = new ManagersCluster(workers: 0);
+        var nodes = managers.Nodes;
+        nodes[0].Cli("network", "create", "split");
+        nodes[0].Cli("service", "create", "--network", "split", "--port", "80", "--health", "tcp", "split");
+        nodes.ToList().ForEach(node => managers.Cluster.AddBackend($"split{node.Index}", node, "split", "split"));
+        // The leader reaches both, so that both can write.
+        var leader = nodes[managers.Leader()];
+        var (one, other) = (nodes.First(node => node != leader), nodes.Last(node => node != leader));
+        leader.Cli("service", "wait", "--healthy", "3", "split");
+
+        Commands.In(one.Netns, "ip", "route", "add", "blackhole", other.Address).Succeeded();
+        new[] { leader }.UntilHealth($"node {one.Name}", "degraded", $"between it and {other.Name}");
+        // Three times as long as it takes to withdraw a dead host's backends.
+        Thread.Sleep(TimeSpan.FromSeconds(18));
+
+        Assert.All(nodes, node => Assert.DoesNotMatch("node down|to unreachable", node.Cli("events").Output));
+        Commands.In(one.Netns, "ip", "route", "del", "blackhole", other.Address).Succeeded();
+        nodes.ToList().ForEach(node => Drop(node, "iifname eth0 tcp dport 7380"));
+        Wait.Until("the quorum is lost", () => leader.TryCli("status").Output.Contains("no working store", StringComparison.Ordinal));
+        var findings = leader.TryCli("doctor").Output;
+        Assert.Matches("(?m)^error: firewall.etcd TCP 7380", findings);
+        Assert.DoesNotMatch("(?m)^error: (registry|store)", findings);
+    }
+
+    [Fact]
     public void Without_a_manager_backends_leave_and_return_by_what_their_own_nodes_find()
     {
         using var cluster = Cluster.Start();

@@ -39,6 +39,7 @@ internal static class Causes
         new([DoctorSkipped], DaemonFaults, Local),
         new([DoctorSkipped], [NodeSilent, FirewallApi, ApiPath, HostRoute], SamePath),
         new([DoctorSkipped], [VxlanPath], (cause, effect) => cause.IsAbout(Subjects.HostUnreachable) && SamePath(cause, effect)),
+        new([RegistryMajority, StoreUnavailable, StoreManager, ManagerDown], [FirewallEtcd], Anywhere),
         new([ManagerDown], [StoreManager, StoreUnavailable], SameObject),
         // The lost majority stands for the managers that are missing: its remedy is to start them.
         new([NodeSilent, ManagerDown, VxlanPath], [RegistryMajority], (_, effect) => effect.IsAbout(Subjects.Managers)),
@@ -102,12 +103,15 @@ internal static class Causes
 
     private static CauseRule[] OfVips() =>
     [
+        // In a split brain, the other machine is a node, and must not have the address taken from it.
+        new([HostAddressConflict], [VipTwoOwners], (cause, effect) => cause.IsAbout(Subjects.SplitBrain) && SameVip(cause, effect)),
         new([VipTwoOwners, VipUnreachable, VipGateway], [HostAddressConflict], SameVip),
         new([VipTwoOwners], [FirewallVrrp], SameObject),
         new([VipSilent], [FirewallVrrp], Anywhere),
         new([VipUnreachable], [VipTwoOwners, VipMissing, VipTakeover, VipUnheld, DoctorChecks.ServicePath], SameObject),
         new([VipSilent, VipGateway], [VipUnreachable, VipTwoOwners], SameObject),
         new([VipUnheld], [RegistryMajority], Anywhere),
+        new([VipUnreachable], [RegistryMajority], SameVip),
         new([VipUnheld, VipNoStandby], [VipRefused], SameObject),
         new([VipUnheld, VipNoStandby, VipUntested, VipUnreachable], [NodeSilent], SameNode),
         new([VipUnheld, VipUnreachable], [VxlanPath],
@@ -125,6 +129,8 @@ internal static class Causes
         new([OutsideLost], [HostSysctl, FirewallForward, NatMissing],
             (cause, effect) => cause.Finding.Severity == Severity.Error && Local(cause, effect)),
         new([OutsideMtu], [OutsideMtu], Local),
+        new([FirewallPublished, BackendSilent], [FirewallForward],
+            (cause, effect) => Local(cause, effect) && cause.Finding.Remedy == effect.Finding.Remedy),
         // These are found once for each network, address or container, and one remedy ends them all.
         .. new[] { FirewallForward, FirewallPublished, FirewallVrrp, FirewallDns, DnsSilent, DnsServfail, DnsUpstream, OutsideLost }
             .Concat(BalancerFaults).Select(check => new CauseRule([check], [check],

@@ -42,6 +42,10 @@ internal sealed record CheckupInput
 
     /// <summary>What the daemon finds by itself; null where it does not answer.</summary>
     public Func<DoctorReport?> Own { get; init; } = () => null;
+
+    /// <summary>The ports that the daemon's settings need open; null where it does not answer.</summary>
+    public Func<FirewallReport?> Firewall { get; init; } = () => null;
+
     /// <summary>A service's backends with their health check results; null if no manager answers.</summary>
     public Func<Service, IReadOnlyList<BackendReport>?> BackendsOf { get; init; } = _ => null;
 

@@ -15,10 +15,11 @@ internal static class FirewallChecks
         if (input.Node.Self is not { } self)
             return [];
         if (self.Witness || input.HostRules is not { } rules)
-            return ApiChecks.Run(input, self);
+            return ApiChecks.Run(input, self).Concat(EtcdChecks.Run(input, self));
         Func<IEnumerable<Diagnosed>>[] parts =
         [
             () => ApiChecks.Run(input, self), () => VrrpFirewall.Run(input, rules, self), () => TunnelFirewall.Predict(input, rules, self),
+            () => EtcdChecks.Run(input, self),
         ];
         return SideBySide.Run(parts, part => part().ToList()).SelectMany(found => found);
     }

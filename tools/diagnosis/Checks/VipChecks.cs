@@ -49,7 +49,8 @@ internal static class VipChecks
                 yield return DoctorChecks.VipTwoOwners.Diagnose(vip.Name,
                     $"{string.Join(" and ", holders)} each hold the floating VIP (split brain)", null,
                     "check that VRRP (IP protocol 112) passes between them; " +
-                        $"'overlaynet floating-vip update --mode fenced {vip.Name}' prevents two holders");
+                        $"'overlaynet floating-vip update --mode fenced {vip.Name}' prevents two holders")
+                    .Concerning([Subjects.SplitBrain]);
             foreach (var node in vip.Ownership?.Unconverted ?? [])
                 yield return DoctorChecks.VipUnconverted.Diagnose(vip.Name, node.ToString(), null, VipUnconvertedNode.Remedy);
             foreach (var risk in vip.Risks)

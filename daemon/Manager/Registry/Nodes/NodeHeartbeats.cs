@@ -100,11 +100,15 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         (node.Name, liveness.Last(node.Id) is { } heartbeat ? new NodeTrust(heartbeat.Trust, heartbeat.Issuer) : (NodeTrust?)null));
 
     /// <summary>Takes what another manager has heard.</summary>
-    public void HeardElsewhere(IEnumerable<NodeBeat> heartbeats)
+    /// <param name="isRelayed">This manager does not reach that one, and has them from a third.</param>
+    public void HeardElsewhere(IEnumerable<NodeBeat> heartbeats, bool isRelayed)
     {
         foreach (var heartbeat in heartbeats)
-            liveness.HeardElsewhere(heartbeat);
+            liveness.HeardElsewhere(heartbeat, isRelayed);
     }
+
+    /// <summary>This manager gets the node's heartbeats through a third manager, and its health reports not at all.</summary>
+    public bool IsRelayed(string nodeId) => liveness.Last(nodeId)?.IsRelayed == true;
 
     /// <summary>Says that a node whose heartbeat is missing has been confirmed dead by others.</summary>
     /// <returns>False: it was heard of meanwhile, or is marked already.</returns>

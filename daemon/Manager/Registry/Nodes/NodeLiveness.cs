@@ -27,7 +27,8 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     /// <param name="Direct">Sent to this manager, not told by another.</param>
     /// <param name="SkewMs">How far the node's clock is ahead of this manager's; null: not known.</param>
     internal sealed record LastHeartbeat(long At, long AppliedRevision, double LatenessMs, string Trust, string Issuer, bool Direct = true,
-        double? SkewMs = null, IReadOnlyList<string>? FailingNetworks = null, NodeObservations? Observations = null);
+        double? SkewMs = null, IReadOnlyList<string>? FailingNetworks = null, NodeObservations? Observations = null,
+            bool IsRelayed = false);
 
     /// <summary>Who else says that they are a node.</summary>
     internal SessionClaims Claims { get; } = new(time);
@@ -59,11 +60,11 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     }
 
     /// <summary>Takes what another manager has heard, unless something newer is known.</summary>
-    public void HeardElsewhere(NodeBeat heartbeat)
+    public void HeardElsewhere(NodeBeat heartbeat, bool isRelayed = false)
     {
         var at = time.GetTimestamp() - (long)(heartbeat.AgeMs / 1000 * time.TimestampFrequency);
         var told = new LastHeartbeat(at, heartbeat.AppliedRevision, heartbeat.LatenessMs, heartbeat.Trust, heartbeat.Issuer, Direct: false,
-            FailingNetworks: heartbeat.FailingNetworks, Observations: heartbeat.Observations);
+            FailingNetworks: heartbeat.FailingNetworks, Observations: heartbeat.Observations, IsRelayed: isRelayed);
         CountReturn(Silence(heartbeat.NodeId) - time.GetElapsedTime(at));
         var applied = Last(heartbeat.NodeId)?.AppliedRevision;
         // Waiters ask the other managers again when they wake up, so an answer without progress must not wake them.

@@ -5,7 +5,7 @@ namespace OverlayNet.Daemon.Health.Probers;
 
 /// <summary>One check of one endpoint, with all that a prober needs.</summary>
 /// <param name="Netns">Name of the network's own namespace on this node, where traffic to the endpoint begins; empty: the host's, for an
-/// external backend.</param>
+/// external backend on a node without containers in the network.</param>
 /// <param name="Source">The node's own address there: what probes come from; null: whatever the host uses.</param>
 /// <param name="TaskNetns">The endpoint's namespace when it is on this node, otherwise empty.</param>
 /// <param name="Name">The service's name: HTTP's Host, when the check names none.</param>

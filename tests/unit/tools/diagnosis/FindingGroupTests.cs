@@ -71,6 +71,13 @@ public sealed class FindingGroupTests
         "host.address-conflict 192.0.2.100");
 
     [Fact]
+    public void In_a_split_brain_the_firewall_is_the_cause_and_the_other_holder_is_no_stranger() => AssertCauses(
+    [
+        Found(HostAddressConflict, "192.0.2.100", Subjects.Vip("plain")),
+        Found(VipTwoOwners, "plain", Subjects.Vip("plain"), Subjects.SplitBrain), Found(FirewallVrrp, "plain"),
+    ], "firewall.vrrp plain");
+
+    [Fact]
     public void Separate_faults_stay_apart()
     {
         // A stopped daemon breaks no path, a rule about one node cuts off no other, and db's backend fails on a node that works.

@@ -22,6 +22,33 @@ public sealed class ProbeScheduleTests
     }
 
     [Theory]
+    [InlineData(0.05, 0, 0.00001)]
+    [InlineData(0.3, 0.9, 1)]
+    public void Heavy_loss_is_reported_and_light_loss_is_not(double loss, double minShare, double maxShare)
+    {
+        const int rounds = 1_000_000;
+        var (random, small, large, isLossy, reported) = (new Random(95), ProbeHistory.Up, ProbeHistory.Up, false, 0.0);
+        for (var round = 0; round < rounds; round++)
+        {
+            (small, large) = (small.Add(IsAnswered()), large.Add(IsAnswered()));
+            isLossy = ProbeHistory.IsLossy(small, large, isLossy);
+            reported += isLossy ? 1 : 0;
+        }
+
+        Assert.InRange(reported / rounds, minShare, maxShare);
+
+        bool IsAnswered() => random.NextDouble() >= loss && random.NextDouble() >= loss;
+    }
+
+    [Fact]
+    public void An_outage_that_has_ended_is_no_loss()
+    {
+        var history = Enumerable.Range(0, 24).Aggregate(ProbeHistory.Up, (before, round) => before.Add(round >= 20));
+
+        Assert.Equal((true, false), (history.IsUp, ProbeHistory.IsLossy(history, history, wasLossy: false)));
+    }
+
+    [Theory]
     [InlineData(true, "---------", true, true)]
     [InlineData(true, "----------", false, false)]
     [InlineData(true, "---------+", true, false)]
