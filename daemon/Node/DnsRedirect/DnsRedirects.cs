@@ -15,7 +15,7 @@ internal sealed class DnsRedirects(DaemonOptions options, TimeProvider time, ILo
 
     private readonly NetworkRedirects _networks = new(time, logger);
     private readonly RedirectSelection _selection = new();
-    private bool _hasSelected;
+    private HashSet<string> _seen = [];
 
     private UninspectedContainers Uninspected => field ??= new(_containers, time);
 
@@ -26,10 +26,10 @@ internal sealed class DnsRedirects(DaemonOptions options, TimeProvider time, ILo
     public List<RedirectedContainer> Select(IReadOnlyList<RedirectedContainer> candidates)
     {
         var selected = _selection.Select(candidates);
-        if (!_hasSelected)
-            _containers.RemoveFromUnbridged(candidates.Where(container => container.MayBeOnBridge)
-                .ExceptBy(selected.Select(container => container.Netns), container => container.Netns));
-        _hasSelected = true;
+        // The saved snapshot, with which a daemon starts, may lack its newest containers.
+        _containers.RemoveFromUnbridged(candidates.Where(container => container.MayBeOnBridge && !_seen.Contains(container.Netns))
+            .ExceptBy(selected.Select(container => container.Netns), container => container.Netns));
+        _seen = [.. candidates.Select(container => container.Netns)];
         return selected;
     }
 

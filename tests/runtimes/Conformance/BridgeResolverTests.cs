@@ -68,11 +68,17 @@ public sealed class BridgeResolverTests : IDisposable
             "add rule inet closed in iifname podman7 drop'");
         var container = _world.AddContainer().Container;
         Connect(container);
+        var saved = $"{Node.State}/snapshot.json";
+        Wait.Until("the snapshot is saved", () => File.Exists(saved));
+        var withoutContainer = File.ReadAllBytes(saved);
         Assert.Null(new NetavarkWorkload(container, "both").Attach());
         string[] answers = [_vip, NameServers.PublicAnswer];
         Assert.Equal(answers, Dig(container, Gateway, "web", "www.example").Lines);
 
         Node.Kill();
+        // As if it was killed before it could save.
+        Node.DeleteCachedState();
+        File.WriteAllBytes(saved, withoutContainer);
         OnHost("ip link delete port");
         Node.Start();
 
