@@ -29,6 +29,7 @@ public sealed class ComposeBehaviourTests(DockerCluster cluster) : IClassFixture
     /// <param name="names">What each container tries to reach, beside every service and the outside.</param>
     /// <param name="lost">The one thing that no longer works; null: nothing.</param>
     /// <param name="change">What the import must say about that.</param>
+    /// <param name="gained">What works only afterwards: the alias of a link is a name for the whole network.</param>
     [Theory]
     [InlineData("blog", "db:5432", """
         services:
@@ -42,7 +43,7 @@ public sealed class ComposeBehaviourTests(DockerCluster cluster) : IClassFixture
           cron: {<<: *box, command: [cron], volumes: ['html:/html']}
           redis: {<<: *box, command: [redis], expose: ['6379']}
         volumes: {html: }
-        """)]
+        """, null, null, "cron: cache redis", "redis: cache redis")]
     [InlineData("forge", "", """
         services:
           git: {<<: *box, command: [git], ports: ['8701:80', '8702:5432'], networks: [front, back]}
@@ -111,7 +112,8 @@ public sealed class ComposeBehaviourTests(DockerCluster cluster) : IClassFixture
                 printf 'A:%s\nD:*\n' $$peer >/tmp/allowed; mkdir /www; echo agent >/www/index.html
                 exec httpd -f -p 0.0.0.0:80 -c /tmp/allowed -h /www
         """, "server: agent agent", "source address")]
-    public void An_import_keeps_the_projects_behaviour(string name, string names, string yaml, string? lost = null, string? change = null)
+    public void An_import_keeps_the_projects_behaviour(string name, string names, string yaml, string? lost = null, string? change = null,
+        params string[] gained)
     {
         File.WriteAllText($"{_folder}/compose.yaml", $"name: {name}\n{Box}\n{yaml}\n");
         File.WriteAllText($"{_folder}/index.html", "host\n");
@@ -120,7 +122,7 @@ public sealed class ComposeBehaviourTests(DockerCluster cluster) : IClassFixture
         if (name == "sandbox")
             _host.Run("network", "create", "--internal", "sealed_net");
         if (name == "cameras")
-            _host.Run("network", "create", "--driver", "macvlan", "--subnet", "10.73.0.0/24", "camera_lan");
+            _host.Run("network", "create", "--driver", "macvlan", "--opt", "parent=eth0", "--subnet", "10.73.0.0/24", "camera_lan");
         List<string> urls =
             [.. Compose("config", "--services").Lines, .. names.Split(' ', StringSplitOptions.RemoveEmptyEntries), "198.51.100.1:8703"];
 
@@ -128,6 +130,8 @@ public sealed class ComposeBehaviourTests(DockerCluster cluster) : IClassFixture
         var plain = Observe(name, urls);
         Wait.Until("all have started", () => plain.SetEquals(plain = Observe(name, urls)), TimeSpan.FromMinutes(2));
         Compose("down");
+        Wait.Until("the node has reported that its bridges are gone",
+            () => !$"{_host.Node.Get("/v1/nodes")}".Contains("\"10.7", StringComparison.Ordinal));
         var import = _host.Node.Cli("import", "compose", "--docker", _host.Socket, "--override", $"{_folder}/compose.override.yaml",
             $"{_folder}/compose.yaml");
         File.WriteAllText($"{_folder}/cluster.yaml", import.Output);
@@ -137,7 +141,9 @@ public sealed class ComposeBehaviourTests(DockerCluster cluster) : IClassFixture
         {
             Compose("up", "--detach");
 
-            Assert.True(plain.Count >= 2 && (lost is null || plain.Remove(lost)), string.Join('\n', plain));
+            Assert.Contains(plain, line => line.EndsWith("198.51.100.1:8703 host", StringComparison.Ordinal));
+            Assert.True(lost is null || plain.Remove(lost), string.Join('\n', plain));
+            plain.UnionWith(gained);
             var imported = new HashSet<string>();
             Wait.Until("it behaves alike", () => plain.SetEquals(imported = Observe(name, urls)), TimeSpan.FromMinutes(1),
                 () => $"lost: {string.Join(", ", plain.Except(imported))}\ngained: {string.Join(", ", imported.Except(plain))}");
@@ -152,7 +158,7 @@ public sealed class ComposeBehaviourTests(DockerCluster cluster) : IClassFixture
     }
 
     private BackgroundProcess Serve(string netns, string address) =>
-        BackgroundProcess.In(netns, "busybox", "httpd", "-f", "-p", address, "-h", _folder);
+        BackgroundProcess.InHost("ip", "netns", "exec", netns, "busybox", "httpd", "-f", "-p", address, "-h", _folder);
 
     private CommandResult Compose(params string[] arguments) => ComposeProgram.Run(_folder, _host.Socket, arguments).Succeeded();
 
