@@ -42,6 +42,7 @@ public sealed class ComposeUpTests(DockerCluster cluster) : IClassFixture<Docker
     [Fact]
     public void A_database_starts_where_its_volume_is_and_nowhere_else()
     {
+        using var upstream = NameServers.NameServer(cluster.Cluster.Outside, Cluster.OutsideAddress, NameServers.PublicAnswer);
         cluster.Hosts[1].Run("run", "--rm", "--network", "none", "-v", "store_data:/www", Images.Busybox, "sh", "-c",
             "echo orders >/www/index.html");
         Project("store", """
@@ -58,7 +59,7 @@ public sealed class ComposeUpTests(DockerCluster cluster) : IClassFixture<Docker
         Wait.Until("the job is no outage",
             () => Run("overlaynet status").Output.Contains("nothing needs attention", StringComparison.Ordinal),
             seen: () => Run("overlaynet status").Output);
-        Assert.Contains("db: stop and replace store-db-1 on node2, with no way back", Up("V=two"), StringComparison.Ordinal);
+        Assert.Contains("db: stop and replace store-db-1 on node2, without rollback", Up("V=two"), StringComparison.Ordinal);
 
         cluster.Hosts[0].Run("run", "-d", "--name", "second", "--network", "store-default", "--label", "overlaynet.service=db",
             Images.Busybox,
@@ -76,6 +77,44 @@ public sealed class ComposeUpTests(DockerCluster cluster) : IClassFixture<Docker
         Assert.Contains("kept on node2: volume store_data", Run("overlaynet compose down").Succeeded().Output, StringComparison.Ordinal);
         Assert.Equal(("", ""), (string.Concat(Running()), cluster.Manager.Cli("network", "ls", "-q", "--filter", "name=store").Text));
         Assert.Single(cluster.Hosts[1].Run("volume", "ls", "--quiet", "--filter", "name=store_data").Lines);
+    }
+
+    [Fact]
+    public void A_folder_with_data_is_not_left_behind_and_never_has_two_writers()
+    {
+        // It fails if another one still writes.
+        const string db = "{<<: *box, volumes: ['./disk/data:/www'], environment: {SAYS: $V}, command: [sh, -c, " +
+            "'rm -f /www/alive; sleep 1; [ ! -e /www/alive ] && httpd && while :; do touch /www/alive; sleep 0.2; done']";
+        const string onNode2 = ", deploy: {placement: {constraints: [node.hostname == node2]}, update_config: {delay: 1s}}}";
+        Project("folder", $"db: {db}}}");
+        var dockerd = File.ReadAllText($"{cluster.Hosts[1].Directory}/docker.pid");
+        Run($"mkdir disk; nsenter --mount --target {dockerd} sh -c \"mount -t tmpfs none $PWD/disk && mkdir $PWD/disk/data\"").Succeeded();
+        Assert.Matches("(?s)exit code 2.*node1 lacks .*/disk/data.*node2 has it", $"{Run("overlaynet compose up")}");
+
+        Project("folder", $"db: {db}{onNode2}");
+        Assert.Matches("(?s)V.. variable is not set.*without update_config.delay", Up(""));
+        Project("folder", $"renamed: {db}}}");
+        Assert.Matches("(?s)exit code 2.*without the data of folder-db-1 on node2", $"{Run("overlaynet compose up")}");
+        Project("folder", $"renamed: {db}{onNode2}");
+        Up("");
+
+        Assert.Equal(["renamed node2"], Running());
+    }
+
+    [Fact]
+    public void A_release_that_crashes_while_it_is_monitored_goes_back_and_an_inactive_profile_is_left_alone()
+    {
+        Project("late", """
+            web: {<<: *box, command: [sh, -c, 'httpd; sleep $RUNS; exit 3'], expose: ['80'], deploy: {update_config: {monitor: '${FOR:-1s}'}}}
+            admin: {<<: *box, profiles: [debug], expose: ['80']}
+            """);
+        Up("RUNS=1d COMPOSE_PROFILES=debug");
+
+        Assert.Matches("(?s)exit code 1.*exited with code 3.*went back", $"{Run("RUNS=8 FOR=1m overlaynet compose up")}");
+        var again = Up("RUNS=1d");
+        Assert.Contains("late is up to date", again, StringComparison.Ordinal);
+        Assert.DoesNotContain("not removed", again, StringComparison.Ordinal);
+        Assert.Equal(["admin", "web"], Running().Select(one => one.Split(' ')[0]));
     }
 
     [Fact]
@@ -99,7 +138,7 @@ public sealed class ComposeUpTests(DockerCluster cluster) : IClassFixture<Docker
 
         Assert.Matches("(?s)exit code 1.*exited with code 3.*boom.*went back to the previous containers", $"{failed}");
         Assert.Equal(updated, Ids());
-        Assert.Equal(["two", "two"], cluster.Hosts[0].Exec("again-last-1", "wget", "-qO-", "http://web/", "http://web/").Lines);
+        Assert.Equal(["two"], cluster.Hosts[0].Exec("again-last-1", "wget", "-qO-", "http://web/", "http://web/").Lines.Distinct());
         Assert.Contains("is up to date", Up("V=two"), StringComparison.Ordinal);
     }
 

@@ -28,7 +28,8 @@ internal sealed class ComposeCli : IDisposable
 
     /// <summary>Reads the services, and gives the containers that are created from now on their hash.</summary>
     /// <exception cref="CommandFailure">Compose refuses the project.</exception>
-    public async Task<Dictionary<string, ServiceConfig>> ReadAsync(IEnumerable<string> keys, CancellationToken cancellation)
+    public async Task<Dictionary<string, ServiceConfig>> ReadAsync(IEnumerable<string> keys, TextWriter warnings,
+        CancellationToken cancellation)
     {
         var result = await DockerCli.Local.TryRunAsync([.. _arguments, "config", "--format", "json"], cancellation);
         if (result.ExitCode != 0)
@@ -36,6 +37,11 @@ internal sealed class ComposeCli : IDisposable
                 "check the files with 'docker compose config'; Compose 2.24.4 or later is needed");
         var project = JsonNode.Parse(result.Output)!;
         var services = keys.ToDictionary(key => key, key => ServiceConfig.Of(project, key));
+        // Such as that a variable is not set.
+        warnings.Write(result.Error);
+        foreach (var service in services.Values.Where(service => service.Unsupported.Count > 0))
+            warnings.WriteLine($"warning: service '{service.Key}' is updated and rolled back one container at a time, without " +
+                string.Join(", ", service.Unsupported));
         // With its dependencies, Compose would create their volumes on every host, even with --no-deps.
         AddOverride("containers.yaml", "services:\n" + string.Concat(services.Values.Select(service =>
             $"  {YamlText.Quoted(service.Key)}: {{depends_on: !reset [], links: !reset [], " +

@@ -24,6 +24,9 @@ internal sealed record Container(string Id, string Name, string Node, string Ser
     public bool HasAnonymousVolume { get; init; }
     public bool HasServiceLabel { get; init; }
 
+    /// <summary>The names of the volumes and the paths that it writes to.</summary>
+    public IReadOnlyList<string> Data { get; init; } = [];
+
     /// <summary>The ID of the container whose network namespace it uses; null: it has its own.</summary>
     public string? NetworkOwner { get; init; }
 
@@ -34,8 +37,8 @@ internal sealed record Container(string Id, string Name, string Node, string Ser
     {
         const int anonymousNameLength = 64;
         var (labels, state) = (inspection["Config"]?["Labels"], inspection["State"]!);
-        return new((string)inspection["Id"]!, ((string)inspection["Name"]!).TrimStart('/'), node, (string?)labels?[ComposeLabels.Service]
-            ?? "")
+        var (mounts, service) = (inspection["Mounts"] as JsonArray ?? [], (string?)labels?[ComposeLabels.Service] ?? "");
+        return new((string)inspection["Id"]!, ((string)inspection["Name"]!).TrimStart('/'), node, service)
         {
             Hash = (string?)labels?[ComposeLabels.Deployed],
             ImageId = (string)inspection["Image"]!,
@@ -43,8 +46,9 @@ internal sealed record Container(string Id, string Name, string Node, string Ser
             ExitCode = (int?)state["ExitCode"] ?? 0,
             RestartCount = (int?)inspection["RestartCount"] ?? 0,
             Health = (string?)state["Health"]?["Status"],
-            HasAnonymousVolume = (inspection["Mounts"] as JsonArray ?? [])
+            HasAnonymousVolume = mounts
                 .Any(mount => (string?)mount!["Name"] is { Length: anonymousNameLength } name && name.All(char.IsAsciiHexDigit)),
+            Data = [.. mounts.Where(mount => (bool?)mount!["RW"] == true).Select(mount => $"{mount!["Name"] ?? mount["Source"]}")],
             HasServiceLabel = labels?[OverrideFile.ServiceLabel] is not null,
             NetworkOwner = ((string?)inspection["HostConfig"]?["NetworkMode"])?.Split(':') is ["container", var owner] ? owner : null,
         };

@@ -38,6 +38,6 @@ internal static class ProjectDown
             output.WriteLine($"{(removeVolumes ? "removed" : "kept")} on {host.Node}: volume {string.Join(", ", host.Volumes)}");
         }
         await ProjectObjects.RemoveAllAsync(api, project.Snapshot, project.Set, warnings, cancellation);
-        output.WriteLine($"{project.Files.Name} is removed");
+        output.WriteLine($"{project.Files.Name} {(containers.Count == 0 ? "has no containers" : "is removed")}");
     }
 }

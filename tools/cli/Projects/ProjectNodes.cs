@@ -97,13 +97,19 @@ internal sealed class ProjectNodes
     public async Task<List<Problem>> MissingOnAsync(string node, IReadOnlyList<ProjectService> services, CancellationToken cancellation)
     {
         var (docker, problems) = (this[node], new List<Problem>());
-        // Compose creates an empty folder for a writable mount. That is right only if there is nothing here that the host should have.
+        // Compose creates an empty folder for a writable mount. That is right only if its data is nowhere else.
         foreach (var (service, path) in services.SelectMany(service => service.Config.Paths, (service, path) => (service, path))
-            .Where(use => !use.path.IsWritable || Path.Exists(use.path.Path)).DistinctBy(use => use.path.Path))
+            .DistinctBy(use => use.path))
         {
-            if (!await HasPathAsync(docker, path.Path, cancellation))
-                problems.Add(new Problem(service.Workload.Place, $"{node} lacks {path.Path}, which service '{service.Key}' mounts",
-                    "copy it to the same path there"));
+            if (await HasPathAsync(docker, path.Path, cancellation) != false)
+                continue;
+            var lack = $"{node} lacks {path.Path}, which service '{service.Key}' mounts";
+            if (service is { Placement.IsTied: true, Workload.Constraints: [] } && path.IsWritable
+                && await OtherNodeWithAsync(node, path.Path, cancellation) is { } holder)
+                problems.Add(new Problem(service.Workload.Place, $"{lack}, and {holder} has it",
+                    "name the service's host in 'deploy.placement.constraints', as 'node.hostname == NODE'"));
+            else if (!path.IsWritable || Path.Exists(path.Path))
+                problems.Add(new Problem(service.Workload.Place, lack, "copy it to the same path there"));
         }
         var volumes = services.SelectMany(service => service.Config.ExternalVolumes, (service, name) => (service, name)).ToList();
         var present = await docker.InspectAsync("volume", [.. volumes.Select(use => use.name)], cancellation);
@@ -113,12 +119,27 @@ internal sealed class ProjectNodes
         return problems;
     }
 
+    private async Task<string?> OtherNodeWithAsync(string node, string path, CancellationToken cancellation)
+    {
+        foreach (var other in Found.Hosts.Where(host => host.Node != node && host.DockerId is not null))
+        {
+            if (await HasPathAsync(this[other.Node], path, cancellation) == true)
+                return other.Node;
+        }
+        return null;
+    }
+
     /// <summary>Docker checks a container's mounts before its image, so this needs no shell on the host and creates nothing.</summary>
-    private static async Task<bool> HasPathAsync(DockerCli docker, string path, CancellationToken cancellation) =>
-        !(await docker.TryRunAsync(["create", "--pull", "never", "--mount",
-            $"type=bind,\"source={path.Replace("\"", "\"\"", StringComparison.Ordinal)}\",target=/path", "overlaynet.invalid/absent"],
-            cancellation))
-        .Error.Contains("path does not exist", StringComparison.Ordinal);
+    /// <returns>Null: that Docker has not answered.</returns>
+    private static async Task<bool?> HasPathAsync(DockerCli docker, string path, CancellationToken cancellation)
+    {
+        const string image = "overlaynet.invalid/absent";
+        var mount = $"type=bind,\"source={path.Replace("\"", "\"\"", StringComparison.Ordinal)}\",target=/path";
+        var error = (await docker.TryRunAsync(["create", "--pull", "never", "--mount", mount, image], cancellation)).Error;
+        return error.Contains("path does not exist", StringComparison.Ordinal) ? false
+            : error.Contains(image, StringComparison.Ordinal) ? true
+            : null;
+    }
 
     private static string UrlOf(string? user, string host, int? port) => $"ssh://{(user is null ? "" : $"{Uri.EscapeDataString(user)}@")}" +
         $"{(Prefixes.ParseAddress(host)?.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{host}]" : host)}" +

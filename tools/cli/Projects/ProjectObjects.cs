@@ -39,9 +39,9 @@ internal sealed class ProjectObjects(ApiClient api, ClusterFile file, ExistingCl
     public async Task BeginAsync(CancellationToken cancellation) => _applied = Require(await SendAsync(Interim, cancellation)).Changes;
 
     /// <summary>What the project no longer has stays while something else uses it.</summary>
-    public async Task FinishAsync(CancellationToken cancellation)
+    public async Task FinishAsync(bool prune, CancellationToken cancellation)
     {
-        if (await SendAsync(Final with { Prune = true }, cancellation) is var pruned && pruned.Problems is [var obstacle, ..])
+        if (await SendAsync(Final with { Prune = prune }, cancellation) is var pruned && pruned.Problems is [var obstacle, ..])
             warnings.WriteLine($"warning: what the project no longer has was not removed: {obstacle.Error.Message}");
         Require(pruned.Problems.Count > 0 ? await SendAsync(Final, cancellation) : pruned);
     }

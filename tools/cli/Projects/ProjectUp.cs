@@ -46,6 +46,12 @@ internal sealed class ProjectUp : IDisposable
     /// <summary>The containers of services that the files no longer have, not even in another profile.</summary>
     private IEnumerable<Container> Orphans => _containers.Where(one => _project.Files.Document.Map("services")?.Find(one.Service) is null);
 
+    /// <summary>Those that may run until the end.</summary>
+    private IEnumerable<Container> LateOrphans => Orphans.Except(_services.SelectMany(Predecessors));
+
+    /// <summary>The objects of a profile that is not active cannot be told from those that the files no longer have.</summary>
+    private bool MayPrune => _containers.Except(Orphans).All(one => _services.Exists(service => service.Key == one.Service));
+
     public async Task RunAsync(CancellationToken cancellation)
     {
         var (changes, left, problems) = await _objects.PlanAsync(cancellation);
@@ -56,7 +62,7 @@ internal sealed class ProjectUp : IDisposable
             _project.Imported.Changes.Concat(_project.Imported.Renamed).Concat(_project.Imported.Notes).ToList()
                 .ForEach(_progress.WriteLine);
         changes.ForEach(change => Difference.Write(_output, change));
-        List<string> steps = [.. left.Select(name => $"- {name}"), .. _images.Steps, .. Describe(Plan())];
+        List<string> steps = [.. left.Where(_ => MayPrune).Select(name => $"- {name}"), .. _images.Steps, .. Describe(Plan())];
         steps.ForEach(_output.WriteLine);
         if (!_options.DryRun)
         {
@@ -75,7 +81,7 @@ internal sealed class ProjectUp : IDisposable
     private async Task CheckAsync(CancellationToken cancellation)
     {
         var workloads = ProjectService.InOrder(_project.Application.Workloads);
-        var configs = await _compose.ReadAsync(workloads.Select(one => one.Key), cancellation);
+        var configs = await _compose.ReadAsync(workloads.Select(one => one.Key), _progress, cancellation);
         var networks = _conversion.Services.Where(one => one.Name is not null)
             .ToDictionary(one => one.Source.Workload,
                 one => one.Source.Attachments.DistinctBy(attachment => attachment.Network.Name).Count());
@@ -88,9 +94,16 @@ internal sealed class ProjectUp : IDisposable
         _containers = await _nodes.ReadContainersAsync(cancellation);
         if (_containers.Find(one => one is { IsRunning: true, Hash: null, HasServiceLabel: false }
             && _services.Exists(service => service.Key == one.Service && service.Networks > 0)) is { } plain)
-            throw new CommandFailure(ExitCodes.Failed, $"nothing was changed: {plain} runs on Docker's own networks, and holds its ports",
-                $"run 'docker compose down' for the project on {plain.Node} first, which keeps its volumes");
+            throw new CommandFailure(ExitCodes.Failed, $"nothing was changed: plain Compose has started {plain}, on Docker's own networks",
+                _containers.Exists(one => one.Hash is not null)
+                    ? $"it is no part of the deployment; remove it with '{_nodes[plain.Node].Typed} rm --force {plain.Name}'"
+                    : $"run 'docker compose down' for the project on {plain.Node} first, which keeps its volumes");
         _spread = ReplicaSpread.Of(_services, _nodes.Found.Usable, _containers.ToLookup(container => container.Service));
+        Refuse([.. from service in _services
+                   from old in Predecessors(service)
+                   where service.Placement.IsTied && !_spread[service.Key].ContainsKey(old.Node)
+                   select new Problem(service.Workload.Place, $"service '{service.Key}' would start without the data of {old}",
+                       $"add 'node.hostname == {old.Node}' to its 'deploy.placement.constraints'")]);
         var placed = _services.SelectMany(service => _spread[service.Key].Keys, (service, node) => (service, node))
             .OrderBy(one => one.node, StringComparer.Ordinal).ToLookup(one => one.node, one => one.service);
         await _nodes.CheckAsync(placed.Select(host => host.Key), cancellation);
@@ -111,6 +124,8 @@ internal sealed class ProjectUp : IDisposable
                 // A container loses its network with the container that owns it.
                 && (container.NetworkOwner is not { } owner || service.Workload.SharesWith.Count == 0
                     || (!leaving.Contains(owner) && _containers.Exists(other => other.Id == owner))));
+            steps.InsertRange(0, Predecessors(service).ExceptBy(leaving, old => old.Id)
+                .Select(old => new RecreateStep(old.Node, [old], 0) { OnlyRemoves = true }));
             leaving.UnionWith(steps.SelectMany(step => step.Old).Select(container => container.Id));
             plan.Add((service, steps));
         }
@@ -120,9 +135,9 @@ internal sealed class ProjectUp : IDisposable
     private IEnumerable<string> Describe(List<(ProjectService Service, List<UpdateStep> Steps)> plan) => plan
         .SelectMany(one => one.Steps,
             (one, step) => $"{one.Service.Key}: {step}" + (step is RecreateStep { Old.Count: > 0, OnlyRemoves: false }
-            ? $", with no way back, because {one.Service.StopsFirst(ContainersOf(one.Service))}"
+            ? $", without rollback, because {one.Service.StopsFirst(ContainersOf(one.Service))}"
             : ""))
-        .Concat(Orphans.Select(container => $"{container.Service}: remove {container}"));
+        .Concat(LateOrphans.Select(container => $"{container.Service}: remove {container}"));
 
     private async Task UpdateAsync(CancellationToken cancellation)
     {
@@ -150,8 +165,8 @@ internal sealed class ProjectUp : IDisposable
             _progress.WriteLine($"overlaynet: {failure.Message}");
             throw await GoBackAsync(updater, cancellation);
         }
-        await updater.CommitAsync(Orphans, cancellation);
-        await _objects.FinishAsync(cancellation);
+        await updater.CommitAsync(LateOrphans, cancellation);
+        await _objects.FinishAsync(MayPrune, cancellation);
         await updater.ConfirmAsync(_ => true, cancellation);
     }
 
@@ -185,6 +200,10 @@ internal sealed class ProjectUp : IDisposable
             }));
 
     private List<Container> ContainersOf(ProjectService service) => _containers.FindAll(container => container.Service == service.Key);
+
+    /// <summary>The containers whose data a new service takes over, as after a rename. The two must never run at once.</summary>
+    private IEnumerable<Container> Predecessors(ProjectService service) =>
+        Orphans.Where(old => ContainersOf(service).Count == 0 && old.Data.Intersect(service.Config.Data).Any());
 
     /// <summary>As the registry calls the services.</summary>
     private HashSet<string> NamesOf(Func<Workload, bool> which) =>

@@ -19,7 +19,7 @@ internal sealed class Readiness(ProjectNodes nodes, ContainerTraffic traffic, Ti
     public async Task WaitAsync(ProjectService service, Container container, CancellationToken cancellation)
     {
         var (docker, time) = (nodes[container.Node], TimeProvider.System);
-        var limit = service.Config.HealthTime > timeout ? service.Config.HealthTime : timeout;
+        var limit = service.Config.Monitor + (service.Config.HealthTime > timeout ? service.Config.HealthTime : timeout);
         var (begun, restarts) = (time.GetTimestamp(), (int?)null);
         for (var steadySince = begun; ; await Task.Delay(PollInterval, cancellation))
         {
@@ -30,8 +30,9 @@ internal sealed class Readiness(ProjectNodes nodes, ContainerTraffic traffic, Ti
                 return;
             steadySince = now.Status == "running" && now.RestartCount == (restarts ?? now.RestartCount) ? steadySince : time.GetTimestamp();
             restarts = now.RestartCount;
-            var isUp = now.Status == "running"
-                && (now.Health is null ? time.GetElapsedTime(steadySince) >= MinRun : now.Health == "healthy");
+            var steady = time.GetElapsedTime(steadySince);
+            var isUp = now.Status == "running" && steady >= service.Config.Monitor
+                && (now.Health is null ? steady >= MinRun : now.Health == "healthy");
             if (isUp && !service.Workload.IsJob && await traffic.IsServingAsync(container, service.Networks, cancellation))
                 return;
             // A migration may take any time.

@@ -46,7 +46,7 @@ internal static class ReplicaSpread
     private static CommandFailure TooFewHosts(ProjectService service, int wanted, int hosts) => hosts == 0
         ? new(ExitCodes.Failed, $"nothing was changed: service '{service.Key}' can run only on " +
             $"{string.Join(", ", service.Placement.Nodes ?? ["a node with Docker"])}, which is absent, drained or has no Docker",
-            "bring that node back, and check it with 'overlaynet node ls'")
+            "check 'overlaynet node ls', and bring that node back or run 'overlaynet node activate NODE'")
         : new(ExitCodes.BadInput, $"{service.Workload.Place}: service '{service.Key}' needs {Text.Number(wanted)} replicas, but has " +
             $"{Text.Count(hosts, "host")} with room for {Text.Number(MaxPerNode(service))} each",
             "lower 'deploy.replicas'; a container_name, a port of the host and max_replicas_per_node limit the number on a host");

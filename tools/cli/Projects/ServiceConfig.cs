@@ -25,12 +25,21 @@ internal sealed record ServiceConfig(string Key, string Image, string Hash)
     public bool IsOnePerHost { get; init; }
     public IReadOnlyList<HostPath> Paths { get; init; } = [];
 
+    /// <inheritdoc cref="Container.Data"/>
+    public IReadOnlyList<string> Data { get; init; } = [];
+
     /// <summary>Docker's names of those that must exist before its containers are created.</summary>
     public IReadOnlyList<string> ExternalNetworks { get; init; } = [];
     public IReadOnlyList<string> ExternalVolumes { get; init; } = [];
 
     /// <summary>How long Docker may take to give a verdict on a new container's health.</summary>
     public TimeSpan HealthTime { get; init; }
+
+    /// <summary>How long a new container must run without a restart.</summary>
+    public TimeSpan Monitor { get; init; }
+
+    /// <summary>The settings for updates that have no effect here.</summary>
+    public IReadOnlyList<string> Unsupported { get; init; } = [];
 
     public static ServiceConfig Of(JsonNode project, string key)
     {
@@ -42,7 +51,7 @@ internal sealed record ServiceConfig(string Key, string Image, string Hash)
         var networks = (service["networks"] as JsonObject ?? []).Select(entry => project["networks"]![entry.Key]!).ToList();
         var files = FileKinds.SelectMany(kind => Items(service[kind]).Select(use => project[kind]![(string)use["source"]!]!)).ToList();
         var hasOwnPort = Items(service["ports"]).Any(port => port["published"] is not null) || Value(service["network_mode"]) == "host";
-        var check = service["healthcheck"];
+        var (check, update) = (service["healthcheck"], service["deploy"]?["update_config"] as JsonObject ?? []);
         return new(key, Value(service["image"]) ?? $"{Value(project["name"])}-{key}", HashOf(service, [.. volumes, .. networks, .. files]))
         {
             IsBuilt = service["build"] is not null,
@@ -56,7 +65,7 @@ internal sealed record ServiceConfig(string Key, string Image, string Hash)
                 // 'docker start' would leave these out, and Compose would also start the stopped containers that are kept to go back.
                 : (service["post_start"] ?? service["pre_stop"]) is not null || files.Exists(file => file["file"] is null)
                     ? "it has a hook, or a config or secret that is no file"
-                : Value(service["deploy"]?["update_config"]?["order"]) == "stop-first" ? "its update_config says so"
+                : Value(update["order"]) == "stop-first" ? "its update_config says so"
                 : null,
             IsOnePerHost = hasOwnPort || service["container_name"] is not null,
             Paths =
@@ -64,6 +73,16 @@ internal sealed record ServiceConfig(string Key, string Image, string Hash)
                 .. mounts.Where(mount => Value(mount["type"]) == "bind")
                     .Select(mount => new HostPath(Value(mount["source"])!, IsWritable(mount))),
                 .. files.Select(file => Value(file["file"])).OfType<string>().Select(path => new HostPath(path, IsWritable: false)),
+            ],
+            Data = [.. mounts.Where(IsWritable).Select(mount => Value(mount["source"])).OfType<string>()
+                .Select(source => Value(project["volumes"]?[source]?["name"]) ?? source)],
+            Monitor = Duration(update["monitor"], "0s"),
+            Unsupported =
+            [
+                .. update.Where(one => (one.Key, Value(one.Value)) is not
+                        (("order" or "monitor", _) or ("parallelism", "1") or ("failure_action", "rollback")))
+                    .Select(one => $"update_config.{one.Key}"),
+                .. service["deploy"]?["rollback_config"] is null ? [] : (string[])["rollback_config"],
             ],
             ExternalNetworks = ExternalNames(networks),
             ExternalVolumes = ExternalNames(volumes),
