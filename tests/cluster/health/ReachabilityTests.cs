@@ -97,6 +97,11 @@ public sealed class ReachabilityTests
         var findings = leader.TryCli("doctor").Output;
         Assert.Matches("(?m)^error: firewall.etcd TCP 7380", findings);
         Assert.DoesNotMatch("(?m)^error: (registry|store)", findings);
+
+        Commands.In(managers.Cluster.Lan, "ip", "link", "set", $"n{leader.Index}", "down").Succeeded();
+        findings = leader.TryCli("doctor", "--quick").Output;
+        Assert.Matches("(?m)^error: link.down eth0.*no carrier", findings);
+        Assert.DoesNotContain("recover --destroyed", findings, StringComparison.Ordinal);
     }
 
     [Fact]

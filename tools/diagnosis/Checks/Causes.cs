@@ -29,7 +29,8 @@ internal static class Causes
 
     private static CauseRule[] OfHosts() =>
     [
-        new([VxlanPath, HostRoute, RegistryLag, NodeSilent, ApiPath, DnsUpstream, PublishedFiltered, VipUnreachable],
+        new([VxlanPath, HostRoute, RegistryLag, NodeSilent, ApiPath, DnsUpstream, PublishedFiltered, VipUnreachable, BackendSilent,
+                OutsideLost, RegistryMajority, StoreUnavailable, StoreManager, ManagerDown],
             [LinkDown, HostUnderlay], (cause, effect) => cause.IsAbout(Subjects.Underlay) && Local(cause, effect)),
         new([NodeSilent, DoctorChecks.NodeLag, ApiPath], [FirewallApi, HostRpFilter, HostRoute], SamePath),
         new([NodeSilent, DoctorChecks.NodeLag], [ApiPath], SamePath),

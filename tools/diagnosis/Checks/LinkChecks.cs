@@ -23,6 +23,9 @@ internal static class LinkChecks
         else if (!link.IsUp)
             yield return DoctorChecks.LinkDown.Diagnose(link.Name, $"the underlay interface {link.Name} is down", null,
                 $"ip link set {link.Name} up").Concerning(Subjects.Underlay);
+        else if (!link.Flags.HasFlag(LinkFlags.LowerUp))
+            yield return DoctorChecks.LinkDown.Diagnose(link.Name, $"the underlay interface {link.Name} has no carrier", null,
+                "check its cable and its switch port; the other nodes may be working without this one").Concerning(Subjects.Underlay);
     }
 
     public static IEnumerable<Diagnosed> Network(NetworkView network)
