@@ -99,7 +99,7 @@ public sealed class ReachabilityTests
         Assert.DoesNotMatch("(?m)^error: (registry|store)", findings);
 
         Commands.In(managers.Cluster.Lan, "ip", "link", "set", $"n{leader.Index}", "down").Succeeded();
-        findings = leader.TryCli("doctor", "--quick").Output;
+        findings = leader.TryCli("doctor").Output;
         Assert.Matches("(?m)^error: link.down eth0.*no carrier", findings);
         Assert.DoesNotContain("recover --destroyed", findings, StringComparison.Ordinal);
     }
