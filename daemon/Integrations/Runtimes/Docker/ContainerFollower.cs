@@ -71,12 +71,6 @@ internal sealed partial class ContainerFollower(
     {
         Track(id).RecordSignal(signal, at);
         Apply(id);
-        if (StopSignals.MayStop(signal))
-            Begin(id, async () =>
-            {
-                await Task.Delay(ContainerLifecycle.SignalGrace, time, stop);
-                Apply(id);
-            });
     }
 
     /// <summary>Inspects these containers, and forgets all others.</summary>
@@ -129,8 +123,7 @@ internal sealed partial class ContainerFollower(
         }
         (_seen, _seenServices) = (current, services);
         var held = current.Values.Where(endpoint => RuntimeStates.Of(endpoint) != RuntimeState.Running).ToList();
-        foreach (var id in held.Where(endpoint => RuntimeStates.Of(endpoint) == RuntimeState.Starting).Select(endpoints.ContainerOf)
-            .OfType<string>().Distinct().Where(id => Track(id).Container is { } container && ContainerLifecycle.WaitsForPort(container)))
+        foreach (var id in held.Select(endpoints.ContainerOf).OfType<string>().Distinct().Where(id => Track(id).DependsOnPorts))
             Apply(id);
         await ReleaseDuringOutageAsync(held);
         return held.Count > 0 ? OutageCheckPeriod : Loop.UntilWoken;

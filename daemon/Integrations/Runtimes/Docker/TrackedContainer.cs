@@ -32,6 +32,10 @@ internal sealed class TrackedContainer
     /// <summary>A setting of the container that could not be applied; null: none.</summary>
     public string? Problem { get; private set; }
 
+    /// <summary>Its state can change without an event, as it opens a port or outlives a signal.</summary>
+    public bool DependsOnPorts =>
+        Container is { } container && (ContainerLifecycle.WaitsForPort(container) || _signals.Keys.Any(StopSignals.MayStop));
+
     /// <summary>Null: it runs normally, was stopped, or is on none of the cluster's networks.</summary>
     /// <param name="knowsSignals">The runtime reports signals, which tell a stopped server from a finished job.</param>
     public ContainerExit? Exit(bool knowsSignals)
