@@ -87,11 +87,13 @@ internal static class LocalApi
             context.RequestAborted, wait);
         context.Response.StatusCode = (int)response.StatusCode;
         context.Response.ContentType = response.Content.Headers.ContentType?.ToString();
-        foreach (var name in (string[])[Protocol.RevisionHeader, Protocol.ReadHeader, "ETag", "Warning"])
+        foreach (var name in (string[])[Protocol.RevisionHeader, Protocol.ReadHeader, "ETag"])
         {
             // These describe the manager's answer, so they replace this node's.
             context.Response.Headers[name] = response.Headers.TryGetValues(name, out var values) ? values.ToArray() : [];
         }
+        if (response.Headers.TryGetValues("Warning", out var warnings))
+            context.Response.Headers.Append("Warning", warnings.ToArray());
         await response.Content.CopyToAsync(context.Response.Body, context.RequestAborted);
     }
 }
