@@ -87,6 +87,7 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster) : IDisposa
         pool.Await("grace-0", "stopping");
 
         Assert.Contains("grace-0", open.End("TERM"), StringComparison.Ordinal);
+        Remove("grace", "grace-0");
     }
 
     [Fact]
@@ -98,6 +99,7 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster) : IDisposa
 
         Wait.Until("it is named", () => cluster.Manager.TryCli("doctor", "--quick").Output
             .Contains("containers keep restarting: crash-1 on node2", StringComparison.Ordinal));
+        Remove("crash", "crash-0", "crash-1");
     }
 
     [Fact]
@@ -305,6 +307,15 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster) : IDisposa
         Run($"{name}-0", ["--network", network, "--label", $"overlaynet.service={name}"]);
         pool.Await($"{name}-0", "healthy");
         return pool;
+    }
+
+    /// <summary>Other tests of this cluster expect doctor to find no error.</summary>
+    private void Remove(string service, params string[] containers)
+    {
+        _host.Run(["rm", "--force", .. containers]);
+        Wait.Until("the service is removed", () => cluster.Manager.TryCli("service", "rm", service).Code == 0);
+        Wait.Until("doctor has forgotten it",
+            () => !_host.Node.TryCli("doctor", "--quick").Output.Contains($"service {service}", StringComparison.Ordinal));
     }
 
     /// <summary>Returns once the container's server listens.</summary>
