@@ -67,12 +67,19 @@ internal static class ManagerRoutes
         TokensApi.Show.Answer(async call => await call.Secrets.TokensAsync(call.Aborted) with { Host = Host(call) }),
         TokensApi.Rotate.Answer(RotateTokensAsync),
         TokensApi.Create.Answer(async (call, request) =>
-            await call.Secrets.CreateTokenAsync(request, call.Aborted) with { Host = Host(call) }),
+        {
+            NewCapabilities.RequireTokenLabels(call.Current, request.Labels);
+            return await call.Secrets.CreateTokenAsync(request, call.Aborted) with { Host = Host(call) };
+        }),
         TokensApi.List.Answer(call => call.Secrets.ListTokensAsync(call.Aborted)),
         TokensApi.Inspect.Answer(async call =>
             (await call.Secrets.ListTokensAsync(call.Aborted)).Find(token => token.Id == call.Route("id"))
                 ?? throw Refuse.NotFound("token", call.Route("id"))),
-        TokensApi.Update.Answer((call, request) => call.Secrets.UpdateTokenAsync(call.Route("id"), request, call.Aborted)),
+        TokensApi.Update.Answer((call, request) =>
+        {
+            NewCapabilities.RequireTokenLabels(call.Current, request.Labels);
+            return call.Secrets.UpdateTokenAsync(call.Route("id"), request, call.Aborted);
+        }),
         TokensApi.Revoke.Answer(call => call.Secrets.RevokeTokenAsync(call.Route("id"), call.Aborted)),
         ClusterApi.AuthorityRotation.Answer(AuthorityAsync),
         ClusterApi.RotateAuthority.Answer(async call =>

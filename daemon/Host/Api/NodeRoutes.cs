@@ -65,8 +65,9 @@ internal static class NodeRoutes
             .After(_ => daemon.RequireMember()),
         PeeringApi.List.Answer(_ => daemon.Services.Peers.Reports()),
         DaemonApi.CachedState.Handle(call => CachedStateStream.AnswerAsync(call, daemon)),
-        DaemonApi.Downgrade.Answer(_ => NewCapabilities.Obstacles(NewCapabilities.All,
-                daemon.Known ?? throw Refuse.Unavailable("this node has not yet received the cluster state")))
+        DaemonApi.Downgrade.Answer(async call => NewCapabilities.Obstacles(NewCapabilities.All,
+                daemon.Known ?? throw Refuse.Unavailable("this node has not yet received the cluster state"),
+                await ReadableTokensAsync(daemon, call.Aborted)))
             .After(_ => daemon.RequireMember()),
         EndpointsApi.Connections.Answer(call =>
         {
@@ -85,4 +86,17 @@ internal static class NodeRoutes
         DnsApi.Cache.Answer(_ => daemon.Services.Dns.Cache()),
         DnsApi.Flush.Accept((call, _) => daemon.Services.Dns.Flush(call.Query("domain"))),
     ];
+
+    /// <summary>None on a worker or without a quorum, where the rest of the downgrade check still works.</summary>
+    private static async Task<TokenInfo[]> ReadableTokensAsync(INodeControl daemon, CancellationToken cancellation)
+    {
+        try
+        {
+            return daemon.RequireManager().Services?.Secrets is { } secrets ? [.. await secrets.ListTokensAsync(cancellation)] : [];
+        }
+        catch (RegistryException)
+        {
+            return [];
+        }
+    }
 }

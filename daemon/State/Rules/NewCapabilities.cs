@@ -13,6 +13,9 @@ internal sealed record NewCapability(string Name, string Remedy)
     /// <summary>What of the registry uses it, by kind and name: <c>service web</c>.</summary>
     public Func<Snapshot, IEnumerable<string>> UsedBy { get; init; } = _ => [];
 
+    /// <summary>Whether a join token uses it. Tokens are not in the snapshot: only managers have them.</summary>
+    public Func<TokenInfo, bool> IsUsedByToken { get; init; } = _ => false;
+
     /// <summary>What it added to stored objects: fields (<c>Service.tls</c>) and words of fields (<c>Service.scheduler=p2c</c>).</summary>
     public IReadOnlyList<string> Stores { get; init; } = [];
 }
@@ -42,6 +45,9 @@ internal static class NewCapabilities
     /// <summary>Among <see cref="Node.Features"/>: the node's daemon honours If-Match.</summary>
     public const string IfMatchFeature = "if-match";
 
+    /// <summary>Among <see cref="Node.Features"/>: as a manager, the node's daemon keeps <see cref="TokenInfo.Labels"/>.</summary>
+    public const string TokenLabelsFeature = "token-labels";
+
     private static readonly NewServiceSetting[] NewServiceSettings =
     [
         new("Port ranges, and ports published on one address or subnet", "ports", "--port PUB:TARGET", PublishingFeature,
@@ -68,6 +74,10 @@ internal static class NewCapabilities
                 .Order(StringComparer.Ordinal),
             Stores = setting.Stores,
         }),
+        new("Labels of join tokens", "overlaynet token update --label-rm KEY TOKEN")
+        {
+            IsUsedByToken = token => token.Labels is not null,
+        },
         new("Port ranges and several services on a floating VIP", "overlaynet floating-vip update --service SERVICE --port PORT NAME")
         {
             Since = EarlierReleases.V03,
@@ -174,14 +184,14 @@ internal static class NewCapabilities
             "Endpoint.keepsConnections", .. NewVipSetting.Harmless];
 
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>
-    public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot) => new()
+    public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot, params TokenInfo[] tokens) => new()
     {
         Version = Protocol.Release,
         Obstacles = [.. capabilities.Select(capability => new DowngradeObstacle
         {
             Capability = capability.Name,
             Since = capability.Since,
-            UsedBy = [.. capability.UsedBy(snapshot)],
+            UsedBy = [.. capability.UsedBy(snapshot), .. tokens.Where(capability.IsUsedByToken).Select(token => $"token {token.Id}")],
             Remedy = capability.Remedy,
         }).Where(obstacle => obstacle.UsedBy.Count > 0)],
         EarlierNodes = snapshot.Nodes.Values.Where(EarlierReleases.IsRunBy).OrderBy(node => node.Name, StringComparer.Ordinal)
@@ -211,6 +221,15 @@ internal static class NewCapabilities
     {
         foreach (var setting in NewServiceSettings.Where(setting => setting.Uses(after) && !setting.Uses(before)))
             RequireFeature(snapshot, setting.Feature, setting.Field, $"use {setting.Remedy}");
+    }
+
+    /// <exception cref="RegistryException">A node would drop a token's labels when it next writes the tokens as a manager.</exception>
+    public static void RequireTokenLabels(Snapshot snapshot, IReadOnlyDictionary<string, string>? labels)
+    {
+        if (labels is { Count: > 0 } && OlderNode(snapshot, TokenLabelsFeature) is { } older)
+            throw Refuse.Conflict("node-too-old", "labels", labels.Keys.First(),
+                $"node '{older.Name}' runs an earlier release, which would drop a token's labels",
+                "upgrade that node first, or leave the labels out");
     }
 
     public static bool HasNewPorts(FloatingVip vip) => vip.Ports.Any(port => port.Further > 0 || port.ServiceId is not null);

@@ -187,6 +187,31 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Soak")]
+    public void Token_labels_block_a_downgrade_and_are_refused_with_a_node_of_10d5ecc1()
+    {
+        using var managers = new ManagersCluster(workers: 0);
+        var (present, earlier) = (managers.Nodes[0], managers.Nodes[1]);
+        ManagersCluster.UntilVoters(present, 3);
+        var id = (string)present.CliJson("token", "create", "--label", "rack=a", "worker")["id"]!;
+        Assert.Contains($"token {id}", present.TryCli("cluster", "downgrade", "--check", "--to", "0.3").Output, StringComparison.Ordinal);
+
+        earlier.Stop();
+        earlier.Programs = Programs(Releases.Of10d5ecc1);
+        earlier.Start();
+        ManagersCluster.UntilVoters(earlier, 3);
+        Wait.Until("the managers know",
+            () => !present.Get("/v1/nodes/node2")["features"]!.AsArray().Any(one => (string?)one == "token-labels"));
+
+        Assert.Contains(id, earlier.Cli("token", "ls").Output, StringComparison.Ordinal);
+        Assert.All([present.TryCli("token", "create", "--label=b=c", "worker"), present.TryCli("token", "update", "--label-add=b=c", id)],
+            refused => Assert.Contains("node 'node2' runs an earlier release", refused.Error, StringComparison.Ordinal));
+        present.Cli("token", "create", "worker");
+        present.Cli("token", "update", "--label-rm", "rack", id);
+        present.Cli("cluster", "downgrade", "--check", "--to", "0.3");
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
     public void A_plain_floating_VIP_has_one_holder_after_a_downgrade_to_10d5ecc1_and_an_upgrade()
     {
         using var bed = new FloatingVip.VipBed();

@@ -39,6 +39,16 @@ public sealed class DowngradeTests
         Assert.Equal((capability.Name, capability.Remedy), (found.Capability, found.Remedy));
     }
 
+    [Fact]
+    public void A_token_with_labels_blocks_a_downgrade()
+    {
+        var labelled = new TokenInfo { Id = "1a2b", Labels = new Dictionary<string, string> { ["rack"] = "a" } };
+
+        var report = NewCapabilities.Obstacles(NewCapabilities.All, TestRegistry.With([]), new TokenInfo { Id = "worker" }, labelled);
+
+        Assert.Equal(["token 1a2b"], Assert.Single(report.To(EarlierReleases.V03).Obstacles).UsedBy);
+    }
+
     [Theory]
     [MemberData(nameof(Releases.Each), MemberType = typeof(Releases))]
     public void Everything_new_that_is_stored_is_in_the_list(string release)
