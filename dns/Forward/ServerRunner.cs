@@ -193,6 +193,9 @@ internal sealed class ServerRunner(
     private void Hear(TimeSpan? after)
     {
         _heard = true;
+        // The answer is cached, but its client has given up. A server that is always this slow must count as down.
+        if ((after ?? Age) > context.Options.ForwardTotal)
+            return;
         server.Heard(after, isProbe);
         if (!isProbe)
             server.Timeouts.Answered(query);

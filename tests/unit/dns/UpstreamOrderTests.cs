@@ -338,6 +338,23 @@ public sealed class UpstreamOrderTests : IDisposable
     }
 
     [Fact]
+    public async Task A_server_that_answers_after_its_client_has_given_up_stays_down()
+    {
+        _forwarder.Apply(new DnsForwardConfig { Upstreams = [_preferred.Endpoint] }, []);
+        _preferred.Script = _ => [];
+        var asking = Ask("late.example");
+        Until(() => SentToPreferred("late.example") is not null);
+        PassTimeUntil(() => asking.IsCompleted);
+        Advance(1000);
+
+        var first = SentToPreferred("late.example")!;
+        _preferred.AnswerLate(first, FakeUpstream.Answer(first, Inside));
+
+        Assert.Equal((Inside, 60u), Result(await Ask("late.example")));
+        Assert.Single(_forwarder.Upstreams.Outages);
+    }
+
+    [Fact]
     public async Task One_refusal_exposes_a_server_that_has_stopped_resolving()
     {
         await Ask("known.example");
