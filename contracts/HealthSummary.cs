@@ -100,7 +100,7 @@ public sealed record NodeObservations
     /// <summary>Ids of the fenced floating VIPs whose advertisements it used to hear, and no longer does.</summary>
     public IReadOnlyList<string>? SilentVips { get; init; }
 
-    /// <summary>Ids of the floating VIPs that another node holds, and that do not answer this one.</summary>
+    /// <summary>Ids of the floating VIPs that do not answer this node or, if it holds them, get no answer from its gateway.</summary>
     public IReadOnlyList<string>? UnansweredVips { get; init; }
 
     /// <summary>Ids of the floating VIPs that it holds, and that another machine also answers for.</summary>

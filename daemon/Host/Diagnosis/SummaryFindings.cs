@@ -58,7 +58,8 @@ internal static class SummaryFindings
             (entry.State == HealthState.Down ? ", or remove the service if it is no longer needed" : ""),
         _ when entry.Check == DoctorChecks.VipSilent.Id =>
             "check the switch ports and VLANs of its nodes, and that VRRP passes between them",
-        _ when entry.Check == DoctorChecks.VipUnreachable.Id || entry.Check == DoctorChecks.VipTwoOwners.Id =>
+        _ when entry.Check == DoctorChecks.VipUnreachable.Id || entry.Check == DoctorChecks.VipTwoOwners.Id
+            || entry.Check == DoctorChecks.VipGateway.Id =>
             $"run 'overlaynet doctor' on the node that holds {entry.Name}",
         HealthEntry.Vip when entry.Check == DoctorChecks.VipService.Id =>
             $"repair that service, or forward to another service or port with 'overlaynet floating-vip update {entry.Name}'",

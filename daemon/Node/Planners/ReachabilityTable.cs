@@ -38,7 +38,7 @@ public sealed record ReachabilityTable
     /// <summary>By backend id, the states that the registry lacks because it cannot be updated. Null: the backend has ended.</summary>
     public ImmutableDictionary<string, EndpointState?> BackendStates { get; init; } = [];
 
-    /// <summary>Ids of the floating VIPs that another node holds, and that do not answer this one.</summary>
+    /// <summary>Ids of the floating VIPs that do not answer this node or, if it holds them, get no answer from its gateway.</summary>
     public ImmutableHashSet<string> UnansweredVips { get; init; } = [];
 
     /// <summary>By id, the floating VIPs that this node holds.</summary>

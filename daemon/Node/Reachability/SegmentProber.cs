@@ -15,7 +15,7 @@ namespace OverlayNet.Daemon.Reachability;
 
 /// <summary>
 /// Probes the networks of this node's floating VIPs: whether the node is still connected to each, whether the addresses that another
-/// member holds answer, and whether another machine answers for those that this node holds.
+/// member holds answer, and whether those that this node holds reach the gateway and have no other owner.
 /// </summary>
 internal sealed class SegmentProber(IClusterView cluster, FloatingVipRunner vips, ReachabilityStore store, TimeProvider time)
 {
@@ -75,8 +75,10 @@ internal sealed class SegmentProber(IClusterView cluster, FloatingVipRunner vips
     private static IEnumerable<WantedProbe<SegmentProbe>> Wanted(SegmentProbes vip) =>
     [
         .. vip.Gateways.Concat(vip.Members).Select(probe => new WantedProbe<SegmentProbe>(probe, ProbeHistory.Up)),
-        .. vip.Addresses.Append(vip.Holder).OfType<SegmentProbe>().Select(probe => new WantedProbe<SegmentProbe>(
-            probe, probe.Kind == SegmentProbeKind.Conflict ? ProbeHistory.Down : ProbeHistory.Up, IsUrgent: false, AddressPeriod)),
+        .. vip.Addresses.Append(vip.Holder).OfType<SegmentProbe>()
+            .Concat(vip.GatewayPings.SelectMany(ping => new[] { ping.Floating, ping.Own }))
+            .Select(probe => new WantedProbe<SegmentProbe>(
+                probe, probe.Kind == SegmentProbeKind.Conflict ? ProbeHistory.Down : ProbeHistory.Up, IsUrgent: false, AddressPeriod)),
     ];
 
     private void Publish()
@@ -86,7 +88,8 @@ internal sealed class SegmentProber(IClusterView cluster, FloatingVipRunner vips
             vip => vip.Vip.Id, vip => (SegmentProbes.Reaches(vip.Gateways, Results), SegmentProbes.Reaches(vip.Members, Results)));
         store.Update(table => table with
         {
-            UnansweredVips = [.. _probes.Where(vip => vip.IsUnanswered(Results)).Select(vip => vip.Vip.Id)],
+            UnansweredVips =
+                [.. _probes.Where(vip => vip.IsUnanswered(Results) || vip.IsIgnoredByGateway(Results)).Select(vip => vip.Vip.Id)],
             ContestedVips = (
                 from vip in _probes
                 from probe in vip.Addresses.Where(probe => probe.Kind == SegmentProbeKind.Conflict && Results(probe).IsUp).Take(1)

@@ -33,6 +33,12 @@ internal sealed record SegmentProbes(
 {
     private const int MaxMembers = 4;
 
+    /// <summary>
+    /// On the holder: pings of the gateway from a floating address and from the node's own. Clients behind the gateway depend on its
+    /// neighbour entry, which no other probe uses.
+    /// </summary>
+    public List<(SegmentProbe Floating, SegmentProbe Own)> GatewayPings { get; init; } = [];
+
     /// <param name="vip">With the interface that it has on this node.</param>
     /// <param name="holder">Null: none, or none that is known.</param>
     public static SegmentProbes Of(Snapshot snapshot, string nodeId, FloatingVip vip, FloatingVipPlan plan, Node? holder, HostView host,
@@ -63,7 +69,17 @@ internal sealed record SegmentProbes(
                 .. Probes(isHolder ? SegmentProbeKind.Conflict : SegmentProbeKind.Neighbour, addresses, holder?.Id),
                 .. Probes(SegmentProbeKind.Echo, pinged, holder?.Id),
             ],
-            pinged.Count == 0 ? null : new(SegmentProbeKind.Echo, "", Any(holder!.Address), holder.Address, holder.Id));
+            pinged.Count == 0 ? null : new(SegmentProbeKind.Echo, "", Any(holder!.Address), holder.Address, holder.Id))
+        {
+            GatewayPings =
+            [
+                .. from address in isHolder && !vip.NoAccept ? addresses : []
+                   from source in own.Where(one => IsInSubnet(one, address) && !address.IsIPv6LinkLocal).Take(1)
+                   from gateway in (gateways ?? Enumerable.Empty<IPAddress>()).Where(one => IsInSubnet(source, one)).Take(1)
+                   select (new SegmentProbe(SegmentProbeKind.Echo, "", address, gateway),
+                       new SegmentProbe(SegmentProbeKind.Echo, "", source.Address, gateway)),
+            ],
+        };
 
         bool IsOnLink(IPAddress target) => own.Exists(address => IsInSubnet(address, target));
 
@@ -84,6 +100,9 @@ internal sealed record SegmentProbes(
             SegmentProbeKind.Echo => history.WasEverAnswered && results(Holder!).IsAnswering,
             _ => false,
         });
+
+    public bool IsIgnoredByGateway(Func<SegmentProbe, ProbeHistory> results) =>
+        GatewayPings.Exists(ping => !results(ping.Floating).IsUp && results(ping.Own).IsAnswering);
 
     /// <returns>Null: there is nobody to ask, or no result yet.</returns>
     public static bool? Reaches(List<SegmentProbe> any, Func<SegmentProbe, ProbeHistory> results) =>

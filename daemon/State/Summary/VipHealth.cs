@@ -84,6 +84,8 @@ internal static class VipHealth
         if (standbys.FindAll(node => IsEligible(vip, node, live) && live.UnansweredVips.Contains((node.Id, vip.Id))) is [_, ..] probing)
             return Degraded($"held by {holder.Name}, but it does not answer {List(probing.Select(node => node.Name))}",
                 DoctorChecks.VipUnreachable);
+        if (live.UnansweredVips.Contains((holder.Id, vip.Id)))
+            return Degraded($"held by {holder.Name}, but its gateway answers only that node's own address", DoctorChecks.VipGateway);
         if (standbys.FindAll(node => IsEligible(vip, node, live)) is [_, ..] listening
             && listening.TrueForAll(node => live.SilentVips.Contains((node.Id, vip.Id))))
             return Degraded($"held by {holder.Name}, but its other nodes no longer hear it on its network", DoctorChecks.VipSilent);

@@ -73,6 +73,12 @@ public sealed class HandoverTests
         Create(cluster.Nodes[0], address, "eth0");
         cluster.Nodes.UntilHealth("vip front", "ok", "held by node1");
 
+        Commands.In(cluster.Outside, "ip", "neigh", "replace", address.Split('/')[0], "lladdr", "02:00:00:00:00:99", "dev", "eth0")
+            .Succeeded();
+        UntilReported("its gateway answers only that node's own address");
+        Commands.In(cluster.Outside, "ip", "neigh", "del", address.Split('/')[0], "dev", "eth0").Succeeded();
+        cluster.Nodes.UntilHealth("vip front", "ok");
+
         Commands.In(cluster.Outside, "ip", "address", "add", address, "dev", "eth0", "nodad").Succeeded();
         // The machine is not the gateway, whose replies may be proxy ARP.
         cluster.Nodes.ToList().ForEach(node => Commands.In(node.Netns, "sh", "-c", "ip route del default; ip -6 route del default"));
