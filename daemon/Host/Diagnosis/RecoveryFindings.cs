@@ -145,7 +145,7 @@ internal sealed class RecoveryFindings(
         var command = best is null ? $"restore --force {backup?.File.FullName ?? "BACKUP"}"
             : missing.Length > 0 ? $"recover --destroyed {missing}" : "recover";
         var withData = views.Count(view => view.HasData) + (own.Store.HasData ? 1 : 0);
-        return (missing.Length > 0 ? StartFirst(missing)
+        return (missing.Length > 0 ? RecoveryAdvice.CheckFirst(missing)
             : withData * 2 > Known.Managers.Count() ? "the managers run and have their data, so a firewall may block etcd's ports " +
                 "between them, which 'overlaynet doctor' tests; only if those are open"
             : "too few managers have usable data") +
@@ -197,12 +197,8 @@ internal sealed class RecoveryFindings(
         return DoctorChecks.RecoveryRolledBack.Found(Name, "this manager's cluster state is older than that of other nodes",
             null, ProbedNode.ViewsOf(directory.Recent.All).FirstOrDefault(view => view.HasData && newer.Contains(view.Node)) is { } running
                 ? $"manager {running.Node} has newer data; if this persists, 'overlaynet status' there names the repair"
-                : $"{StartFirst(names)}, run: overlaynet recover --destroyed {names}");
+                : $"{RecoveryAdvice.CheckFirst(names)}, run: overlaynet recover --destroyed {names}");
     }
-
-    /// <summary>From here, a manager that is cut off sees the same as the last one that is left.</summary>
-    private static string StartFirst(string managers) =>
-        $"check the managers {managers} on their own hosts, because they may be running without this one; only if they are lost for good";
 
     /// <summary>A restore can encrypt a network again, and a node can lose WireGuard in a kernel upgrade.</summary>
     private IEnumerable<Finding> WithoutWireGuard(Network network) =>

@@ -2,6 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Sync;
 
 namespace OverlayNet.Daemon.Diagnosis;
@@ -53,8 +54,7 @@ internal sealed class SyncFindings(NodeContext local, Heartbeat heartbeat, Recon
             yield return DoctorChecks.RegistryMajority.Found(string.Join(", ", local.Membership.Managers),
                 "the managers have lost their majority, so changes are refused and new containers cannot attach",
                 released.Count > 0 ? $"these floating VIPs go down without a majority: {string.Join(", ", released)}" : null,
-                "start the managers that 'overlaynet node ls --managers' lists as unreachable; if they are lost for good, " +
-                    "see 'overlaynet recover --help'").Concerning(released.Select(Subjects.Vip));
+                RecoveryAdvice.WithoutMajority).Concerning(released.Select(Subjects.Vip));
         }
         if (snapshot.Revision - reconciler.AppliedRevision > 0)
         {

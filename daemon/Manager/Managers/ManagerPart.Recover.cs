@@ -104,7 +104,7 @@ internal sealed partial class ManagerPart
         if (!missing.ToHashSet().SetEquals(request.Destroyed))
             throw Refuse.Conflict("say-destroyed", "destroyed", string.Join(", ", missing),
                 "this manager was rolled back, and these managers may have newer cluster state",
-                $"start them; if they are lost for good, run: overlaynet recover --destroyed {string.Join(' ', missing)}");
+                $"{RecoveryAdvice.CheckFirst(string.Join(' ', missing))}, run: overlaynet recover --destroyed {string.Join(' ', missing)}");
         if (!await Rollback.TryAsync(registry, missing, cancel))
             throw Refuse.Unavailable("another manager has newer cluster state", "wait until this manager has joined it");
         return new StepsReport

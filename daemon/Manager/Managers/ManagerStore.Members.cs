@@ -93,8 +93,7 @@ internal sealed partial class ManagerStore
             if (!EtcdMembers.IsSafeWithout(members, member.Member.ID))
                 throw Refuse.Conflict(ErrorCodes.NoQuorum, "member", member.Peer,
                     "cannot add a manager: this dead etcd member has to be removed first, but too few managers would remain for a majority",
-                    "start the managers that 'overlaynet node ls --managers' lists as unreachable; if they are lost for good, " +
-                        "see 'overlaynet recover --help'");
+                    RecoveryAdvice.WithoutMajority);
             await RemoveMemberAsync(store, members, member,
                 isItself ? "its manager is rejoining with an empty disk" : "the member is unreachable and a new manager is joining",
                     cancel);
