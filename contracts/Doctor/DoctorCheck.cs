@@ -25,6 +25,9 @@ public static class Subjects
     /// <summary>The other node's host does not answer on the underlay either.</summary>
     public const string HostUnreachable = "host-unreachable";
 
+    /// <summary>A backend outside the cluster.</summary>
+    public const string External = "external";
+
     public static string Node(string name) => $"node/{name}";
 
     public static string Network(string name) => $"network/{name}";
@@ -34,6 +37,9 @@ public static class Subjects
     public static string Service(string name) => $"service/{name}";
 
     public static string Vip(string name) => $"vip/{name}";
+
+    /// <summary>The rule, route or entry at which the kernel dropped the finding's probe.</summary>
+    public static string Drop(string place) => $"drop/{place}";
 
     /// <summary>Nodes for which the health summary gives the same reason probably have the same fault.</summary>
     public static string Reason(string reason) => $"reason/{reason}";

@@ -26,8 +26,9 @@ public sealed record Finding
 
     public bool Is(DoctorCheck check) => Check == check.Id;
 
+    /// <summary>Adds subjects.</summary>
     public Finding Concerning(params IEnumerable<string> subjects) =>
-        this with { About = subjects.ToList() is [_, ..] all ? all : null };
+        this with { About = (About ?? []).Union(subjects).ToList() is [_, ..] all ? all : null };
 
     public Finding AsWarning() => this with { Severity = Contracts.Severity.Warning };
 

@@ -55,7 +55,8 @@ internal sealed class IdentityFindings(NodeContext local, DaemonOptions options,
         if (!RouteAddresses.HostHas(membership.HostAddress))
         {
             yield return DoctorChecks.HostUnderlay.Found(membership.HostAddress.ToString(), LostAddress.Message, null,
-                LostAddress.Remedy(membership.NodeName, membership.Role, local.Follower.Current.Managers.Count()));
+                LostAddress.Remedy(membership.NodeName, membership.Role, local.Follower.Current.Managers.Count()))
+                .Concerning(Subjects.Underlay);
         }
     }
 

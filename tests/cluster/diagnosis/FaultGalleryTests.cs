@@ -140,13 +140,17 @@ public sealed class FaultGalleryTests(GalleryCluster world) : IClassFixture<Gall
         CommandResult? last = null;
         JsonNode? found = null;
         Wait.Until(
-            $"{expected.Check} on node {expected.Node}",
+            $"{expected.Check} on node {expected.Node}, with one cause",
             () => (found = GalleryCluster.Findings(last = GalleryCluster.Doctor(fault.Node(expected.Node)))
-                .FirstOrDefault(finding => Is(finding!, expected))) is not null,
+                .FirstOrDefault(finding => Is(finding!, expected))) is not null && Causes(last).Count() <= 1,
             Timeout,
             () => last?.ToString() ?? "");
         return (string)found!["remedy"]!;
     }
+
+    /// <summary>Many faults freeze the daemon too, so that it does not repair them.</summary>
+    private static IEnumerable<string> Causes(CommandResult report) => GalleryCluster.Findings(report)
+        .Where(finding => finding!["cause"] is null).Select(finding => (string)finding!["check"]!).Except(["daemon.frozen"]);
 
     private static bool Is(JsonNode finding, Expectation expected) => (string)finding["check"]! == expected.Check
         && ((string)finding["object"]!).Contains(expected.Object, StringComparison.Ordinal)

@@ -79,8 +79,10 @@ public sealed class GalleryCluster : IDisposable
             () => last?.ToString() ?? "");
     }
 
-    public void StartNameServer() => _nameServer = BackgroundProcess.In(
-        Cluster.Outside, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--bind-interfaces",
+    public void StartNameServer() => _nameServer = NameServerOf(Cluster);
+
+    public static BackgroundProcess NameServerOf(Cluster cluster) => BackgroundProcess.In(
+        cluster.Outside, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--bind-interfaces",
         $"--listen-address={Cluster.OutsideAddress}", $"--address=/outside.example/{Cluster.OutsideAddress}", "--local=/overlay.internal/")
         .Says("started");
 

@@ -52,7 +52,8 @@ internal static class AddressChecks
                         $"to {owners[entry.Address]}, so two MAC addresses answer for one IP address",
                     $"{entry.Address}/{Text.Number(entry.PrefixLength)} on {attached.Name} ({attached.Mac}) in {endpoint.Netns}",
                     $"ip -n {Path.GetFileName(endpoint.Netns)} addr " +
-                        $"del {entry.Address}/{Text.Number(entry.PrefixLength)} dev {attached.Name}");
+                        $"del {entry.Address}/{Text.Number(entry.PrefixLength)} dev {attached.Name}")
+                    .Concerning(Subjects.Endpoint(endpoint.Name), Subjects.Endpoint(owners[entry.Address]));
             }
         }
     }

@@ -27,9 +27,11 @@ internal static class ApiChecks
         return
             from tested in pairs.Zip(SideBySide.Run(pairs, pair => Test(input, pair.From, pair.To)))
             where tested.Second is not null
-            group (tested.First.From == self ? tested.First.To : tested.First.From).Name by tested.Second!.Finding into same
-            select new Diagnosed(same.Key with { Object = $"{same.Key.Object} {string.Join(", ", same)}" })
-                .Concerning(same.Select(Subjects.Node));
+            let found = tested.Second!.Finding
+            group (Node: (tested.First.From == self ? tested.First.To : tested.First.From).Name, found.About)
+                by found with { About = null } into same
+            select new Diagnosed(same.Key with { Object = $"{same.Key.Object} {string.Join(", ", same.Select(one => one.Node))}" })
+                .Concerning(same.Select(one => Subjects.Node(one.Node)).Concat(same.First().About ?? []));
     }
 
     private static Diagnosed? Test(CheckupInput input, Node from, Node to)
@@ -48,9 +50,9 @@ internal static class ApiChecks
         // Without a cause, the daemon's own findings about heartbeats say all that is known.
         var verdict = input.Probes.Follow(Check.Id, probe, ProbePath.BetweenHosts(from.Id, to.Id));
         return verdict.Cause is null ? null
-            : verdict.IsHostRuleOf(input.Node.Name) ? Check.Diagnose(@object, message, verdict.Evidence, verdict.Cause.Remedy)
-            : DoctorChecks.ApiPath.Diagnose(@object, "connections to the manager's API fail", verdict.Evidence,
-                verdict.RemedyOn(input.Node.Name)!);
+            : (verdict.IsHostRuleOf(input.Node.Name) ? Check.Diagnose(@object, message, verdict.Evidence, verdict.Cause.Remedy)
+                : DoctorChecks.ApiPath.Diagnose(@object, "connections to the manager's API fail", verdict.Evidence,
+                    verdict.RemedyOn(input.Node.Name)!)).Concerning(verdict.About);
     }
 
     private static Refusal? Predict(CheckupInput input, Node client, Node self) => RulesetWalk.Predict(input.HostRules,

@@ -3,156 +3,256 @@ using static OverlayNet.Contracts.DoctorChecks;
 
 namespace OverlayNet.Tools.Diagnosis.Checks;
 
-/// <summary>A finding of one of the <paramref name="Effects"/> follows from one of the <paramref name="Causes"/>.</summary>
-/// <param name="Holds">Gets the cause and the effect, and says whether they are related.</param>
-internal sealed record CauseRule(DoctorCheck[] Effects, DoctorCheck[] Causes, Func<Observation, Observation, bool> Holds);
+/// <summary>What the findings of some checks depend on, and what they show to be broken.</summary>
+internal sealed record Dependency(params DoctorCheck[] Checks)
+{
+    /// <summary>If one of these is broken, the finding is to be expected.</summary>
+    public Func<Observation, IEnumerable<Component>> Needs { get; init; } = _ => [];
 
-/// <summary>Which finding explains which. Pure.</summary>
+    public Func<Observation, IEnumerable<Component>> Breaks { get; init; } = _ => [];
+}
+
+/// <summary>
+/// A finding is the effect of another one if it needs a <see cref="Component"/> which that one breaks. A check that only sees a symptom
+/// both needs and breaks its component, so it is the cause until something explains it. Pure.
+/// </summary>
 internal static class Causes
 {
-    private static readonly DoctorCheck[] PathBlockers = [FirewallVxlan, FirewallTunnel, HostRpFilter, HostRoute];
-    private static readonly DoctorCheck[] PathFaults = [VxlanPath, VxlanMtu, VxlanLoss, VxlanChecksum];
-    private static readonly DoctorCheck[] DaemonFaults = [DaemonAlive, DaemonFrozen, DaemonHung];
-    private static readonly DoctorCheck[] UpstreamFaults = [DnsUpstream, DnsNoUpstream, DnsLoop];
-    private static readonly DoctorCheck[] BackendFaults = [BackendRefused, BackendSilent, BackendStuck, BackendUnresponsive];
-    private static readonly DoctorCheck[] ServiceFaults = [ServiceDown, DoctorChecks.ServiceBackend];
-    private static readonly DoctorCheck[] BalancerFaults = [BalancerTable, BalancerElement, BalancerServers, BalancerIpvs];
-    private static readonly DoctorCheck[] MembershipFaults =
-        [CertificateExpired, DoctorChecks.CertificateAuthority, ClockCertificate, IdentityRemoved, IdentityUnadmitted, RecoveryUnadmitted];
+    private static readonly Component Quorum = new(Layer.Quorum);
 
-    /// <summary>A finding gets the cause of the first rule that holds for it, so the more specific rules come first.</summary>
-    public static IReadOnlyList<CauseRule> Rules { get; } = [.. OfHosts(), .. OfPaths(), .. OfServices(), .. OfVips(), .. OfClients()];
+    /// <summary>Each check has at most one row. Of findings that explain each other, the one in the earlier row is the cause.</summary>
+    public static IReadOnlyList<Dependency> Rows { get; } =
+        [.. OfHosts(), .. OfManagers(), .. OfPaths(), .. OfContainers(), .. OfServices(), .. OfVips(), .. OfClients()];
+
+    private static readonly Dictionary<string, int> RowOfCheck =
+        Rows.Index().SelectMany(row => row.Item.Checks, (row, check) => (check.Id, row.Index)).ToDictionary();
+
+    public static int Rank(Observation one) => RowOfCheck.GetValueOrDefault(one.Finding.Check, Rows.Count);
+
+    public static List<Component> Needs(Observation one) => [.. Rows.ElementAtOrDefault(Rank(one))?.Needs(one) ?? [], .. Drops(one)];
+
+    public static List<Component> Breaks(Observation one) => [.. Rows.ElementAtOrDefault(Rank(one))?.Breaks(one) ?? [], .. Drops(one)];
 
     /// <summary>Whether a finding of another node's host explains why overlay traffic between it and this node is lost.</summary>
-    public static bool StopsOverlay(Finding theirs, string self) => theirs.Is(HostUnderlay) || theirs.Is(VxlanClash) || theirs.Is(VxlanPort)
-        || (PathBlockers.Any(theirs.Is) && theirs.About?.Contains(Subjects.Node(self)) == true);
+    public static bool StopsOverlay(Finding theirs, string self) => new Observation(theirs, "") is var one
+        && Rank(one) < OfHosts().Length && Breaks(one).Exists(broken => broken.Supports(new(Layer.Overlay, one.Observer, self)));
 
-    private static CauseRule[] OfHosts() =>
+    /// <summary>Findings are one fault if their probes were dropped in the same place.</summary>
+    private static IEnumerable<Component> Drops(Observation one) => one.Of(Subjects.Drop, Layer.Shared);
+
+    private static Component Outside(Observation one) => new(Layer.Underlay, one.Observer, Component.Outside);
+
+    private static Dependency[] OfHosts() =>
     [
-        new([VxlanPath, HostRoute, RegistryLag, NodeSilent, ApiPath, DnsUpstream, PublishedFiltered, VipUnreachable, BackendSilent,
-                OutsideLost, RegistryMajority, StoreUnavailable, StoreManager, ManagerDown],
-            [LinkDown, HostUnderlay], (cause, effect) => cause.IsAbout(Subjects.Underlay) && Local(cause, effect)),
-        new([NodeSilent, DoctorChecks.NodeLag, ApiPath], [FirewallApi, HostRpFilter, HostRoute], SamePath),
-        new([NodeSilent, DoctorChecks.NodeLag], [ApiPath], SamePath),
-        new([NodeSilent], MembershipFaults, (cause, effect) => SameObject(cause, effect) || cause.WasFoundOnNodeOf(effect)),
-        new([DoctorChecks.NodeLag, ManagerDown, TunnelPeerSilent, PublishedFiltered, PublishedPort], [NodeSilent], SameNode),
-        new([VxlanPath], [NodeSilent], (cause, effect) => effect.IsAbout(Subjects.HostUnreachable) && SameNode(cause, effect)),
-        new([DoctorSkipped], DaemonFaults, Local),
-        new([DoctorSkipped], [NodeSilent, FirewallApi, ApiPath, HostRoute], SamePath),
-        new([DoctorSkipped], [VxlanPath], (cause, effect) => cause.IsAbout(Subjects.HostUnreachable) && SamePath(cause, effect)),
-        new([RegistryMajority, StoreUnavailable, StoreManager, ManagerDown], [FirewallEtcd], Anywhere),
-        new([ManagerDown], [StoreManager, StoreUnavailable], SameObject),
-        // The lost majority stands for the managers that are missing: its remedy is to start them.
-        new([NodeSilent, ManagerDown, VxlanPath], [RegistryMajority], (_, effect) => effect.IsAbout(Subjects.Managers)),
-        new([RegistryLag], [FirewallApi, ApiPath, .. MembershipFaults],
-            (cause, effect) => effect.IsAbout(Subjects.Managers) && Local(cause, effect)),
-        new([RegistryLag], [VxlanPath, NodeSilent],
-            (cause, effect) => effect.IsAbout(Subjects.Managers) && cause.IsAbout(Subjects.Managers) && Local(cause, effect)),
-        new([WithdrawalsPending, EndpointsPending], [RegistryMajority, RegistryLag],
-            (cause, effect) => Local(cause, effect) && (cause.Finding.Is(RegistryMajority) || cause.IsAbout(Subjects.Managers))),
-        new([EndpointGhost], [WithdrawalsPending], (cause, effect) => cause.Shares(Subjects.Endpoint, effect)),
-        // A daemon that does not run leaves the kernel as it last wanted it.
-        new([BalancerServers], DaemonFaults, Local),
-        new([DnsNoUpstream], [DnsUpstream, DnsLoop], Local),
-        new([NodeDegraded, .. UpstreamFaults],
+        new(HostUnderlay)
+        {
+            Breaks = one => [one.Own(one.IsAbout(Subjects.Underlay) ? Layer.Underlay : Layer.FullSizePackets), one.Own(Layer.Parts)],
+        },
+        new(VxlanPort, VxlanClash) { Breaks = one => [one.Own(Layer.VxlanDevice), one.Own(Layer.Overlay)] },
+        new(LinkDown, LinkMissing)
+        {
+            Needs = one => one.If(Subjects.VxlanDevice, one.Own(Layer.VxlanDevice)),
+            Breaks = one =>
             [
-                .. UpstreamFaults, .. MembershipFaults, RegistryLag, RegistryMajority, TunnelPeerSilent, DaemonListeners, DaemonLoops,
-                DockerPlugin, StateDisk, StateSlowDisk, StoreUnavailable, VipRefused, HostUnderlay,
+                one.OfObject(Layer.Link), .. one.If(Subjects.Underlay, one.Own(Layer.Underlay)),
+                .. one.If(Subjects.VxlanDevice, one.Own(Layer.Overlay)),
             ],
-            (cause, effect) => cause.WasFoundOnNodeOf(effect) && cause.Nodes.All(node => !effect.Nodes.Contains(node))),
-        new([NodeDegraded, .. UpstreamFaults], [NodeDegraded, .. UpstreamFaults], (cause, effect) => cause.Shares(Subjects.Reason, effect)),
+        },
+        new(HostRoute, HostRpFilter) { Needs = one => [Outside(one)], Breaks = one => one.BlamedPaths(Layer.Underlay) },
+        new(FirewallVxlan, FirewallTunnel) { Breaks = one => one.Paths(Layer.Overlay) },
+        new(FirewallApi) { Needs = one => one.Paths(Layer.Api), Breaks = one => one.Paths(Layer.Api) },
+        new(FirewallEtcd) { Needs = one => one.Paths(Layer.Etcd), Breaks = one => [one.Own(Layer.Etcd), .. one.OfNodes(Layer.Etcd)] },
+        new(FirewallVrrp) { Breaks = _ => [new(Layer.Vrrp)] },
+        new(FirewallDns) { Breaks = one => [one.Own(Layer.Resolver)] },
+        new(FirewallPublished) { Breaks = one => [one.Own(Layer.Ingress)] },
+        new(HostSysctl, FirewallForward, NatMissing)
+        {
+            Breaks = one => one.Finding.Severity == Severity.Error ? [one.Own(Layer.Egress), one.Own(Layer.Ingress)] : [],
+        },
+        new(DaemonAlive, DaemonFrozen, DaemonHung) { Breaks = one => [one.Own(Layer.Daemon), one.Own(Layer.Resolver)] },
+        new(StateDisk, StateSlowDisk) { Breaks = one => [one.Own(Layer.Parts), one.Own(Layer.Store)] },
+        new(ClockSkew) { Breaks = one => [one.OfObject(Layer.Clock)] },
+        new(DaemonListeners, DaemonLoops, DockerPlugin) { Breaks = one => [one.Own(Layer.Parts)] },
     ];
 
-    private static CauseRule[] OfPaths() =>
+    private static Dependency[] OfManagers() =>
     [
-        new([VxlanPath], PathBlockers, SamePath),
-        new([VxlanPath], [VxlanPort, VxlanClash], AtEitherEnd),
-        new([VxlanPath], [LinkDown, LinkMissing], (cause, effect) => cause.IsAbout(Subjects.VxlanDevice) && AtEitherEnd(cause, effect)),
-        new([LinkDown, LinkMissing], [VxlanPort, VxlanClash],
-            (cause, effect) => effect.IsAbout(Subjects.VxlanDevice) && Local(cause, effect)),
-        // A VXLAN device that cannot come up takes no entries either.
-        new([RegistryLag, DesiredStateOverlay], [VxlanPort],
-            (cause, effect) => Local(cause, effect) && cause.Shares(Subjects.Network, effect)),
-        new([VxlanMtu, VxlanChecksum], [VxlanLoss], SamePath),
-        new([VxlanMtu], [HostUnderlay], AtEitherEnd),
-        // A probe has better evidence than the summary, but only the summary knows that the node's other broken paths are the same fault.
-        new([VxlanPath], [.. PathBlockers, .. PathFaults],
-            (cause, effect) => effect.IsCutOffNode && !cause.IsCutOffNode && cause.InvolvesNodeOf(effect)),
-        new(PathFaults, [VxlanPath], (cause, effect) => cause.IsCutOffNode && effect.InvolvesNodeOf(cause)),
-        new(PathFaults, PathFaults,
-            (cause, effect) => cause.Finding.Check == effect.Finding.Check && (SamePath(cause, effect) || SameNode(cause, effect))),
-        new([TunnelPeerSilent], [.. PathBlockers, VxlanPath], SamePath),
+        new(CertificateExpired, DoctorChecks.CertificateAuthority, ClockCertificate, IdentityRemoved, IdentityUnadmitted,
+            RecoveryUnadmitted)
+        {
+            Needs = one => [new(Layer.Clock, one.Nodes.FirstOrDefault(one.Observer))],
+            Breaks = one => from node in one.Nodes.DefaultIfEmpty(one.Observer)
+                            from layer in new[] { Layer.Api, Layer.Etcd, Layer.Registry }
+                            select new Component(layer, node),
+        },
+        // The lost majority stands for the managers that are missing, and only this manager's remedy knows how to go on without them.
+        new(StoreUnavailable)
+        {
+            Needs = one => [.. one.Paths(Layer.Etcd), one.Own(Layer.Store)],
+            Breaks = one => [one.Own(Layer.Store), one.Own(Layer.Registry)],
+        },
+        new(RegistryMajority)
+        {
+            Needs = one =>
+            [
+                .. one.OfNodes(Layer.Store),
+                .. from node in one.Nodes from peer in one.Nodes where node != peer select new Component(Layer.Etcd, node, peer),
+            ],
+            Breaks = one => [Quorum, .. one.Of(Subjects.Vip, Layer.Vip)],
+        },
+        new(ApiPath) { Needs = one => [.. one.Paths(Layer.Api), Quorum], Breaks = one => one.Paths(Layer.Api) },
+        new(NodeSilent)
+        {
+            Needs = one => [.. one.OfNodes(Layer.Daemon), .. one.AnyPaths(Layer.Api), .. one.If(Subjects.Managers, Quorum)],
+            Breaks = one => one.OfNodes(Layer.Daemon),
+        },
+        new(StoreManager, ManagerDown)
+        {
+            Needs = one => [.. one.OfNodes(Layer.Daemon), .. one.OfNodes(Layer.Store), .. one.AnyPaths(Layer.Etcd), Quorum],
+            Breaks = one => [.. one.OfNodes(Layer.Store), .. one.OfNodes(Layer.Parts)],
+        },
+        new(DoctorChecks.NodeLag)
+        {
+            Needs = one => [.. one.OfNodes(Layer.Daemon), .. one.AnyPaths(Layer.Api), .. one.OfNodes(Layer.Registry)],
+        },
+        new(RegistryLag)
+        {
+            Needs = one => one.IsAbout(Subjects.Managers)
+                ? [.. one.Paths(Layer.Api), .. one.OfNodes(Layer.Daemon), one.Own(Layer.Registry)]
+                : [one.Own(Layer.VxlanDevice)],
+            Breaks = one => [one.Own(one.IsAbout(Subjects.Managers) ? Layer.Registry : Layer.Parts)],
+        },
+        new(WithdrawalsPending, EndpointsPending)
+        {
+            Needs = one => [one.Own(Layer.Registry)],
+            Breaks = one => [one.Own(Layer.Parts), .. one.Of(Subjects.Endpoint, Layer.Link)],
+        },
+        new(DoctorSkipped) { Needs = one => [one.Own(Layer.Daemon), .. one.OfNodes(Layer.Daemon), .. one.Paths(Layer.Api)] },
     ];
 
-    private static CauseRule[] OfServices() =>
+    private static Dependency[] OfPaths() =>
     [
-        new([BackendSilent], [FdbMissing, FdbWrongVtep, NeighbourMissing, NeighbourWrong, LinkDown, LinkMissing, LinkUnplugged,
-            AddressMissing, EndpointGhost, EndpointRoute], SameObject),
-        new([BackendSilent], [.. PathBlockers, VxlanPath, VxlanLoss, VxlanChecksum], SamePath),
-        new([BackendAvoided], [.. PathBlockers, .. PathFaults, NodeSilent], SamePath),
-        new([BackendAvoided], [BackendAvoided], SamePath),
-        new([DoctorChecks.ServicePath], [FirewallVxlan, FirewallTunnel, VxlanPort, .. PathFaults], Anywhere),
-        new([.. ServiceFaults, HealthUnknown], [NodeSilent, VxlanPath], SameNode),
-        new(ServiceFaults, BackendFaults, (cause, effect) => cause.Shares(Subjects.Endpoint, effect)),
-        new([DoctorChecks.ServiceBackend], [ServiceDown], SameObject),
-        new([PublishedPort], [FirewallPublished], (cause, effect) => cause.WasFoundOnNodeOf(effect)),
-        new([PublishedPort], [VxlanPath], (cause, effect) => cause.InvolvesNodeOf(effect)),
-        new([PublishedPort], [.. BackendFaults, DoctorChecks.ServicePath, ServiceDown], SameService),
-        new([PublishedFiltered], [HostRoute, VxlanPath], (cause, effect) =>
-            SameNode(cause, effect) && (cause.Finding.Is(HostRoute) || cause.IsAbout(Subjects.HostUnreachable))),
+        // A probe has better evidence than the summary, but only the summary knows that a node's broken paths are one fault.
+        new(VxlanPath, VxlanLoss, VxlanChecksum)
+        {
+            Needs = one => one.IsCutOffNode ? one.AnyPaths(Layer.FullSizePackets) :
+            [
+                .. one.Paths(Layer.Overlay), .. one.If(Subjects.HostUnreachable, one.OfNodes(Layer.Daemon)),
+                .. one.If(Subjects.Managers, Quorum),
+            ],
+            Breaks = one => one.IsCutOffNode ? one.OfNodes(Layer.Overlay)
+                : one.BlamedPaths(one.IsAbout(Subjects.HostUnreachable) ? Layer.Underlay : Layer.Overlay),
+        },
+        new(VxlanMtu) { Needs = one => one.Paths(Layer.FullSizePackets), Breaks = one => one.BlamedPaths(Layer.FullSizePackets) },
+        new(TunnelPeerSilent)
+        {
+            Needs = one => [.. one.Paths(Layer.Overlay), .. one.OfNodes(Layer.Daemon)],
+            Breaks = one => [one.Own(Layer.Parts)],
+        },
+        new(BackendAvoided)
+        {
+            Needs = one => [.. one.Paths(Layer.FullSizePackets), .. one.OfNodes(Layer.Daemon), .. External(one)],
+            Breaks = one => one.Paths(Layer.FullSizePackets),
+        },
+        new(DoctorChecks.ServicePath)
+        {
+            Needs = _ => [new(Layer.FullSizePackets)],
+            Breaks = one => [.. one.Of(Subjects.Service, Layer.Service), .. one.Of(Subjects.Vip, Layer.Vip)],
+        },
+        new(OutsideLost, OutsideMtu) { Needs = one => [Outside(one), one.Own(Layer.Egress)], Breaks = one => [one.Own(Layer.Egress)] },
+        new(DnsUpstream, DnsLoop) { Needs = one => [Outside(one)], Breaks = one => [one.Own(Layer.Upstream), one.Own(Layer.Parts)] },
+        new(DnsNoUpstream) { Needs = one => [Outside(one), one.Own(Layer.Upstream)], Breaks = one => [one.Own(Layer.Parts)] },
+        new(NodeDegraded)
+        {
+            Needs = one => [.. one.OfNodes(Layer.Parts), .. one.Of(Subjects.Reason, Layer.Shared)],
+            Breaks = one => one.Of(Subjects.Reason, Layer.Shared),
+        },
     ];
 
-    private static CauseRule[] OfVips() =>
+    private static Dependency[] OfContainers() =>
+    [
+        new(FdbMissing, FdbWrongVtep, NeighbourMissing, NeighbourWrong, LinkUnplugged) { Breaks = one => [one.OfObject(Layer.Link)] },
+        new(AddressDuplicate) { Breaks = one => one.Of(Subjects.Endpoint, Layer.Link) },
+        new(EndpointGhost, AddressMissing, EndpointRoute)
+        {
+            Needs = one => [one.OfObject(Layer.Link)],
+            Breaks = one => [one.OfObject(Layer.Link)],
+        },
+        new(DesiredStateOverlay) { Needs = one => [one.Own(Layer.VxlanDevice)] },
+        new(DnsRedirect) { Breaks = one => [one.OfObject(Layer.Lookup)] },
+    ];
+
+    private static Dependency[] OfServices() =>
+    [
+        new(DoctorChecks.ServiceRestarting, DoctorChecks.ServicePlacement) { Breaks = one => [one.OfObject(Layer.Pool)] },
+        new(BackendRefused, BackendStuck, BackendUnresponsive) { Breaks = BrokenBackend },
+        new(BackendSilent)
+        {
+            Needs = one => [one.OfObject(Layer.Link), .. one.Paths(Layer.Overlay), .. External(one)],
+            Breaks = BrokenBackend,
+        },
+        new(ServiceDown) { Needs = FailingBackends, Breaks = one => [one.OfObject(Layer.Pool)] },
+        new(DoctorChecks.ServiceBackend, DoctorChecks.ServiceReplicas, HealthUnknown) { Needs = FailingBackends },
+        new(PublishedPort)
+        {
+            Needs = one =>
+            [
+                .. one.OfNodes(Layer.Ingress), .. one.OfNodes(Layer.Daemon), .. one.AnyPaths(Layer.Overlay),
+                .. one.Of(Subjects.Service, Layer.Service),
+            ],
+        },
+        new(PublishedFiltered) { Needs = one => [.. one.Paths(Layer.Underlay), .. one.OfNodes(Layer.Daemon)] },
+    ];
+
+    private static Dependency[] OfVips() =>
     [
         // In a split brain, the other machine is a node, and must not have the address taken from it.
-        new([HostAddressConflict], [VipTwoOwners], (cause, effect) => cause.IsAbout(Subjects.SplitBrain) && SameVip(cause, effect)),
-        new([VipTwoOwners, VipUnreachable, VipGateway], [HostAddressConflict], SameVip),
-        new([VipTwoOwners], [FirewallVrrp], SameObject),
-        new([VipSilent], [FirewallVrrp], Anywhere),
-        new([VipUnreachable], [VipTwoOwners, VipMissing, VipTakeover, VipUnheld, DoctorChecks.ServicePath], SameObject),
-        new([VipSilent, VipGateway], [VipUnreachable, VipTwoOwners], SameObject),
-        new([VipUnheld], [RegistryMajority], Anywhere),
-        new([VipUnreachable], [RegistryMajority], SameVip),
-        new([VipUnheld, VipNoStandby], [VipRefused], SameObject),
-        new([VipUnheld, VipNoStandby, VipUntested, VipUnreachable], [NodeSilent], SameNode),
-        new([VipUnheld, VipUnreachable], [VxlanPath],
-            (cause, effect) => cause.IsAbout(Subjects.HostUnreachable) && SameNode(cause, effect)),
-        new([VipService, VipUnreachable], [ServiceDown, .. BackendFaults], SameService),
+        new(VipTwoOwners)
+        {
+            Needs = one => one.IsAbout(Subjects.SplitBrain) ? [new(Layer.Vrrp)] : [new(Layer.Vrrp), one.OfObject(Layer.SoleOwner)],
+            Breaks = one => [one.OfObject(one.IsAbout(Subjects.SplitBrain) ? Layer.SoleOwner : Layer.Vip)],
+        },
+        new(HostAddressConflict)
+        {
+            Needs = one => one.Of(Subjects.Vip, Layer.SoleOwner),
+            Breaks = one => one.Of(Subjects.Vip, Layer.SoleOwner).DefaultIfEmpty(one.Own(Layer.Underlay)),
+        },
+        new(VipRefused) { Breaks = one => [one.OfObject(Layer.Members), one.Own(Layer.Parts)] },
+        new(VipMissing, VipTakeover) { Breaks = one => [one.OfObject(Layer.Vip)] },
+        new(VipUnheld) { Needs = one => [.. Members(one), Quorum], Breaks = one => [one.OfObject(Layer.Vip)] },
+        new(VipNoStandby, VipUntested) { Needs = Members },
+        new(VipUnreachable)
+        {
+            Needs = one => [one.OfObject(Layer.Vip), one.Own(Layer.Registry), .. Members(one), .. one.Of(Subjects.Service, Layer.Service)],
+            Breaks = one => [one.OfObject(Layer.Vip)],
+        },
+        new(VipSilent) { Needs = one => [one.OfObject(Layer.Vip), new(Layer.Vrrp), .. one.Paths(Layer.Underlay)] },
+        new(VipGateway) { Needs = one => [one.OfObject(Layer.Vip)] },
+        new(VipService) { Needs = one => one.Of(Subjects.Service, Layer.Service) },
     ];
 
-    private static CauseRule[] OfClients() =>
+    private static Dependency[] OfClients() =>
     [
-        new([DnsSilent], [FirewallDns], Local),
-        new([EndpointLookup], [DnsSilent], Local),
-        new([EndpointLookup], [EndpointRoute, DnsRedirect, LinkDown, AddressMissing], LocalObject),
-        new([ClientConnect], [EndpointRoute, LinkDown, LinkUnplugged], LocalObject),
-        new([ClientConnect], [VxlanLoss, .. BalancerFaults], Local),
-        new([OutsideLost], [HostSysctl, FirewallForward, NatMissing],
-            (cause, effect) => cause.Finding.Severity == Severity.Error && Local(cause, effect)),
-        new([OutsideMtu], [OutsideMtu], Local),
-        new([FirewallPublished, BackendSilent], [FirewallForward],
-            (cause, effect) => Local(cause, effect) && cause.Finding.Remedy == effect.Finding.Remedy),
-        // These are found once for each network, address or container, and one remedy ends them all.
-        .. new[] { FirewallForward, FirewallPublished, FirewallVrrp, FirewallDns, DnsSilent, DnsServfail, DnsUpstream, OutsideLost }
-            .Concat(BalancerFaults).Select(check => new CauseRule([check], [check],
-                (cause, effect) => Local(cause, effect) && cause.Finding.Remedy == effect.Finding.Remedy)),
+        // A daemon that does not run leaves the kernel as it last wanted it.
+        new(BalancerServers) { Needs = one => [one.Own(Layer.Daemon)], Breaks = one => [one.Own(Layer.Balancer)] },
+        new(BalancerTable, BalancerElement, BalancerIpvs) { Breaks = one => [one.Own(Layer.Balancer)] },
+        new(DnsSilent, DnsServfail) { Needs = one => [one.Own(Layer.Resolver)], Breaks = one => [one.Own(Layer.Resolver)] },
+        new(EndpointLookup) { Needs = one => [one.OfObject(Layer.Lookup), one.Own(Layer.Resolver)] },
+        new(ClientConnect) { Needs = one => [one.OfObject(Layer.Link), one.Own(Layer.Balancer), one.Own(Layer.Overlay)] },
     ];
 
-    private static bool Anywhere(Observation cause, Observation effect) => true;
+    private static IEnumerable<Component> External(Observation one) => one.If(Subjects.External, one.Own(Layer.Egress), Outside(one));
 
-    private static bool Local(Observation cause, Observation effect) => cause.HasSameObserver(effect);
+    private static IEnumerable<Component> BrokenBackend(Observation one) =>
+        [.. one.Of(Subjects.Endpoint, Layer.Backend), .. one.Of(Subjects.Service, Layer.Service)];
 
-    private static bool AtEitherEnd(Observation cause, Observation effect) => Local(cause, effect) || cause.WasFoundOnNodeOf(effect);
+    private static IEnumerable<Component> FailingBackends(Observation one) =>
+    [
+        one.OfObject(Layer.Pool), .. one.Of(Subjects.Endpoint, Layer.Backend), .. one.OfNodes(Layer.Daemon),
+        .. one.AnyPaths(Layer.Overlay), .. External(one),
+    ];
 
-    private static bool SameObject(Observation cause, Observation effect) => cause.HasSameObject(effect);
-
-    private static bool LocalObject(Observation cause, Observation effect) => Local(cause, effect) && SameObject(cause, effect);
-
-    private static bool SamePath(Observation cause, Observation effect) => cause.SharesPath(effect);
-
-    private static bool SameNode(Observation cause, Observation effect) => cause.Shares(Subjects.Node, effect);
-
-    private static bool SameService(Observation cause, Observation effect) => cause.Shares(Subjects.Service, effect);
-
-    private static bool SameVip(Observation cause, Observation effect) => cause.Shares(Subjects.Vip, effect);
+    /// <summary>A fenced floating VIP's members also need the managers' API, for its lease.</summary>
+    private static IEnumerable<Component> Members(Observation one) =>
+        [one.OfObject(Layer.Members), .. one.OfNodes(Layer.Daemon), .. one.AnyPaths(Layer.Api)];
 }

@@ -81,7 +81,8 @@ internal static class ClientChecks
             $"{client.Name} cannot connect to {(target.Backend is { } backend ? $"backend {backend.Name}" : "the VIP")} " +
             $"of service {target.Service.Name} at {target.Address} port {Text.Number(target.Port)}", verdict.Evidence,
             verdict.RemedyOn(input.Node.Name) is { } remedy ? $"if that is not intended: {remedy}"
-                : $"run 'overlaynet trace {client.Name} {destination}'").WarningIf(isFiltered || verdict.Cause is null);
+                : $"run 'overlaynet trace {client.Name} {destination}'").WarningIf(isFiltered || verdict.Cause is null)
+            .Concerning(verdict.About);
     }
 
     private static ProbeCause? WrongNeighbour(Endpoint client, NamespaceReading reading, Target target) =>

@@ -88,7 +88,8 @@ internal static class DnsChecks
         return (stage, verdict.Cause is not { IsRule: true } rule ? [silent] :
         [
             silent, DoctorChecks.FirewallDns.Diagnose($"{transport} 53 in network {network.Network.Name}",
-                $"a firewall rule in namespace {network.Netns} blocks DNS queries from containers", verdict.Evidence, rule.Remedy),
+                $"a firewall rule in namespace {network.Netns} blocks DNS queries from containers", verdict.Evidence, rule.Remedy)
+                .Concerning(verdict.About),
         ]);
     }
 
@@ -116,7 +117,8 @@ internal static class DnsChecks
             Probe(tcp: results[0].Message is not null, null, server), ProbePath.BetweenHosts(input.Node.NodeId, null));
         return (stage, [UpstreamCheck.Diagnose(upstream.ToString(), $"upstream DNS server {upstream} {problem}",
             verdict is { IsAnswered: false } ? verdict.Evidence : "NS query for the root zone", verdict?.Cause?.Remedy
-                ?? "start or correct the DNS server, allow UDP and TCP port 53 to it, or remove it from dns.upstreams or dns.domains")]);
+                ?? "start or correct the DNS server, allow UDP and TCP port 53 to it, or remove it from dns.upstreams or dns.domains")
+            .Concerning(verdict?.About ?? [])]);
     }
 
     private static ProbePacket Probe(bool tcp, IPAddress? source, IPEndPoint server) =>

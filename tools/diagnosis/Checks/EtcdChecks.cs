@@ -27,6 +27,7 @@ internal static class EtcdChecks
         return verdict.Cause is not { IsRule: true } && verdict.MissedBy is null ? null
             : DoctorChecks.FirewallEtcd.Diagnose($"TCP {Text.Number(port)} to {to.Name}",
                 "a firewall blocks etcd between the managers, so they cannot replicate the registry", verdict.Evidence,
-                verdict.RemedyOn(input.Node.Name) ?? $"allow TCP {Text.Number(port)} in the network between the managers");
+                verdict.RemedyOn(input.Node.Name) ?? $"allow TCP {Text.Number(port)} in the network between the managers")
+                .Concerning(verdict.About.Prepend(Subjects.Node(to.Name)));
     }
 }

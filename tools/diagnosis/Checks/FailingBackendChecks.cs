@@ -49,7 +49,7 @@ internal static class FailingBackendChecks
                 when input.Probes.Follow(DoctorChecks.BackendSilent.Id, probe, ProbePath.InNetwork(view.Own!, backend.Endpoint))
                     is { Cause: not null } verdict =>
                 DoctorChecks.BackendSilent.Diagnose(backend.Name, $"{backend.Name} fails its health check, because {place} does not answer",
-                    verdict.Evidence, verdict.RemedyOn(input.Node.Name)!),
+                    verdict.Evidence, verdict.RemedyOn(input.Node.Name)!).Concerning(verdict.About),
             _ => null,
         };
     }

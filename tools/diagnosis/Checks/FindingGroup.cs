@@ -13,7 +13,8 @@ internal sealed record FindingGroup(Finding Cause, IReadOnlyList<Finding> Effect
     private static readonly string[] ClusterWide =
     [
         "service.", "backend.", "published.", "node.", "manager.", "health.", "peer.", "registry.majority", "registry.lag", "dns.upstream",
-        "clock.skew", "vxlan.path", "outside.mtu", "vip.unheld", "vip.unreachable", "vip.two-owners", "vrrp.foreign",
+        "clock.skew", "vxlan.path", "vxlan.mtu", "vxlan.loss", "vxlan.checksum", "outside.mtu", "vip.unheld", "vip.unreachable",
+        "vip.two-owners", "vip.gateway", "vrrp.foreign",
     ];
 
     public IEnumerable<Finding> All => Effects.Prepend(Cause);
@@ -21,19 +22,20 @@ internal sealed record FindingGroup(Finding Cause, IReadOnlyList<Finding> Effect
     /// <summary>The worst of its findings'.</summary>
     public string Severity => All.MinBy(SeverityRank)!.Severity;
 
-    /// <summary>Groups findings by <see cref="Causes.Rules"/>: errors first, and of these what users meet.</summary>
+    /// <summary>Groups findings by <see cref="Causes"/>: errors first, and of these what users meet.</summary>
     /// <param name="self">The node that has made the findings that name none.</param>
     public static IReadOnlyList<FindingGroup> Of(IEnumerable<Finding> findings, string self)
     {
         // Of equals, the earlier one becomes the cause. A node knows most about itself.
         var all = findings.Select(finding => new Observation(finding with { Cause = null }, finding.FoundOn ?? self))
             .OrderBy(one => SeverityRank(one.Finding)).ThenBy(one => UserRank(one.Finding))
-            .ThenBy(one => one.Nodes.Count > 0 && !one.WasFoundOnNodeOf(one)).ToList();
+            .ThenBy(one => one.Nodes.Count > 0 && !one.Nodes.Contains(one.Observer)).ToList();
+        var ranked = all.OrderBy(one => one.IsCutOffNode).ThenBy(Causes.Rank).ToList();
+        var (needs, breaks) = (all.ToDictionary(one => one, Causes.Needs), all.ToDictionary(one => one, Causes.Breaks));
         var causeOf = new Dictionary<Observation, Observation>();
-        foreach (var rule in Causes.Rules)
-            Explain(all.FindAll(one => rule.Effects.Any(one.Finding.Is)), all.FindAll(one => rule.Causes.Any(one.Finding.Is)), rule.Holds);
-        foreach (var same in all.GroupBy(one => (one.Finding.Check, one.Finding.Object)))
-            Explain([.. same], [.. same], IsSameFault);
+        Explain(ranked, (cause, effect) => breaks[cause].Exists(broken => needs[effect].Exists(broken.Supports)));
+        foreach (var alike in all.GroupBy(one => one.Finding.Check))
+            Explain([.. alike], IsSameFault);
         var effectsOf = all.Where(causeOf.ContainsKey).ToLookup(Root);
         return
         [
@@ -49,11 +51,12 @@ internal sealed record FindingGroup(Finding Cause, IReadOnlyList<Finding> Effect
             return one;
         }
 
-        void Explain(List<Observation> effects, List<Observation> causes, Func<Observation, Observation, bool> holds)
+        // From the end, so that of two which explain each other, the later one becomes the effect.
+        void Explain(List<Observation> candidates, Func<Observation, Observation, bool> explains)
         {
-            foreach (var effect in Enumerable.Reverse(effects).Where(one => !causeOf.ContainsKey(one)))
+            foreach (var effect in Enumerable.Reverse(candidates).Where(one => !causeOf.ContainsKey(one)))
             {
-                if (causes.Find(cause => holds(cause, effect) && Root(cause) != effect) is { } found)
+                if (candidates.Find(cause => explains(cause, effect) && Root(cause) != effect) is { } found)
                     causeOf[effect] = found;
             }
         }
@@ -63,10 +66,12 @@ internal sealed record FindingGroup(Finding Cause, IReadOnlyList<Finding> Effect
     public static IReadOnlyList<Finding> Fold(IEnumerable<Finding> findings, string self) =>
         [.. Of(findings, self).SelectMany(group => group.All)];
 
-    /// <summary>Of two findings with the same check and object.</summary>
-    private static bool IsSameFault(Observation one, Observation other) => !one.HasSameObserver(other)
-        && (ClusterWide.Any(start => one.Finding.Check.StartsWith(start, StringComparison.Ordinal))
-            || (one.Finding.Message, one.Finding.Remedy) == (other.Finding.Message, other.Finding.Remedy));
+    /// <summary>Of two findings of one check. A host's fault is found for each network or address, and one remedy ends them all.</summary>
+    private static bool IsSameFault(Observation one, Observation other) => one.Observer == other.Observer
+        ? one.Finding.Remedy == other.Finding.Remedy && !one.Names(Subjects.Service).Any()
+        : one.Finding.Object == other.Finding.Object
+            && (ClusterWide.Any(start => one.Finding.Check.StartsWith(start, StringComparison.Ordinal))
+                || (one.Finding.Message, one.Finding.Remedy) == (other.Finding.Message, other.Finding.Remedy));
 
     private static int SeverityRank(Finding finding) => finding.Severity switch
     {

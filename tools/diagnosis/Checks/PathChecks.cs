@@ -153,7 +153,7 @@ internal sealed class PathChecks(CheckupInput input)
     {
         if (verdict is { Cause: not null, Leg: { } leg })
             _droppedBy[leg.Node] = true;
-        List<string> subjects = [Subjects.Node(path.Peer.Name)];
+        List<string> subjects = [Subjects.Node(path.Peer.Name), .. verdict.About];
         if (!hostAnswers)
             subjects.Add(Subjects.HostUnreachable);
         if (!hostAnswers && path.Peer.Role == NodeRole.Manager)
@@ -164,7 +164,7 @@ internal sealed class PathChecks(CheckupInput input)
     /// <summary>Paths to all other nodes that fail in the same way are one fault, unless one of those nodes is a cause.</summary>
     private IEnumerable<Diagnosed> BlameSelfIfAllFail(List<Diagnosed> alike, List<string> peers) => peers.Count > 1
         && peers.TrueForAll(peer => !_droppedBy.ContainsKey(peer) && alike.Exists(one => one.Finding.About!.Contains(Subjects.Node(peer))))
-            ? alike.Select(one => one.Concerning(one.Finding.About!.Append(Subjects.Node(Self))))
+            ? alike.Select(one => one.Concerning(Subjects.Node(Self)))
             : alike;
 
     private ProbeVerdict FollowOnce(OverlayPath path)
@@ -180,8 +180,8 @@ internal sealed class PathChecks(CheckupInput input)
         let verdict = followed.Verdict.Value
         where verdict.IsHostRuleOf(Self)
         orderby followed.Path.Peer.Name
-        group followed.Path by (verdict.Leg!.IsReply, verdict.Evidence, verdict.Cause!.Remedy,
+        group (followed.Path, verdict.About) by (verdict.Leg!.IsReply, verdict.Evidence, verdict.Cause!.Remedy,
             followed.Path.View.Network.Encrypted) into rule
-        select TunnelFirewall.Blocked(rule.Key.Encrypted, rule.First().Port, rule.Key.IsReply, rule.Select(path => path.Peer),
-            rule.Key.Evidence, rule.Key.Remedy);
+        select TunnelFirewall.Blocked(rule.Key.Encrypted, rule.First().Path.Port, rule.Key.IsReply, rule.Select(one => one.Path.Peer),
+            rule.Key.Evidence, rule.Key.Remedy).Concerning(rule.First().About);
 }

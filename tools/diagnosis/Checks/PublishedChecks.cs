@@ -59,10 +59,11 @@ internal static class PublishedChecks
                 $"published port {number} of service {service.Name} at {nodes} is closed to {sender.Name}; other clients may reach it",
                 verdict.Evidence, "if that is not intended: " +
                     (verdict.RemedyOn(input.Node.Name) ?? $"allow TCP port {number} in the network between the hosts"))
-                .Concerning(results.Select(result => result.Port.Node.Name).Append(sender.Name).Select(Subjects.Node));
+                .Concerning(results.Select(result => result.Port.Node.Name).Append(sender.Name).Select(Subjects.Node))
+                .Concerning(verdict.About);
         // A rule that drops the tunnel packet breaks the path to a backend, which is another finding's cause.
         if (verdict.IsHostRuleOf(input.Node.Name) && node.Id == input.Node.NodeId && !verdict.Leg!.IsTunnelled)
-            return Blocked($"TCP {number}", verdict.Evidence, verdict.Cause!.Remedy);
+            return Blocked($"TCP {number}", verdict.Evidence, verdict.Cause!.Remedy).Concerning(verdict.About);
         return Check.Diagnose(number, $"published port {number} of service {service.Name} " +
                 $"{(outcome == SendOutcome.Refused ? "refuses connections" : "does not answer")} at {nodes}",
             $"tested from {sender.Name}; {verdict.Evidence}",
@@ -71,7 +72,8 @@ internal static class PublishedChecks
                 : verdict.RemedyOn(input.Node.Name)
                     ?? $"fix any broken path to the backends first; then run 'overlaynet doctor' on {nodes}")
             .WarningIf(verdict.IsSkipped || (service.AllowFrom is not null && verdict.Cause is not { IsRule: true }))
-            .Concerning(results.Select(result => Subjects.Node(result.Port.Node.Name)).Append(Subjects.Service(service.Name)));
+            .Concerning(results.Select(result => Subjects.Node(result.Port.Node.Name)).Append(Subjects.Service(service.Name)))
+            .Concerning(verdict.About);
     }
 
     /// <summary>An address of the other IP version on the node's underlay interface, if it has one.</summary>

@@ -9,20 +9,28 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// </summary>
 internal sealed class RegistrySubjects(RegistrySnapshot snapshot)
 {
+    // The checks whose object is a service's name, and those whose object may be a node's.
+    private static readonly DoctorCheck[] OfServices =
+        [ServiceDown, DoctorChecks.ServiceBackend, DoctorChecks.ServiceReplicas, HealthUnknown];
+    private static readonly DoctorCheck[] OfNodes =
+        [NodeSilent, TunnelPeerSilent, StoreManager, CertificateExpired, DoctorChecks.CertificateAuthority, RecoveryUnadmitted];
+
     private readonly Lazy<ILookup<string, ServiceBackends>> _services =
         new(() => ServiceBackends.OfAll(snapshot).ToLookup(backends => backends.Service.Name));
 
-    public Finding AddTo(Finding finding) => finding.Concerning((finding.About ?? []).Union(Of(finding)));
+    public Finding AddTo(Finding finding) => finding.Concerning(Of(finding));
 
     private IEnumerable<string> Of(Finding finding) =>
-        finding.Is(ServiceDown) || finding.Is(DoctorChecks.ServiceBackend) || finding.Is(HealthUnknown) ? OfService(finding.Object)
+        OfServices.Any(finding.Is) ? OfService(finding.Object)
         : finding.Check.StartsWith("vip.", StringComparison.Ordinal)
             ? snapshot.Vips.Where(vip => vip.Name == finding.Object).SelectMany(vip => OfVip(finding, vip))
         : finding.Is(HostAddressConflict) && IPAddress.TryParse(finding.Object, out var address)
             ? snapshot.Vips.Where(vip => VipProbes.Of(vip).Any(probe => probe.Destination.Equals(address)))
                 .Select(vip => Subjects.Vip(vip.Name))
-        : finding.Is(NodeSilent) || finding.Is(TunnelPeerSilent)
-            ? snapshot.Nodes.Where(node => node.Name == finding.Object).SelectMany(node => OfNode(finding, node))
+        : OfNodes.Any(finding.Is) ? snapshot.Nodes.Where(node => node.Name == finding.Object).SelectMany(node => OfNode(finding, node))
+        : finding.Is(RegistryMajority) || finding.Is(StoreUnavailable)
+            || (finding.Is(RegistryLag) && finding.About?.Contains(Subjects.Managers) == true)
+            ? snapshot.Nodes.Where(node => node.Role == NodeRole.Manager).Select(node => Subjects.Node(node.Name))
         : [];
 
     /// <summary>The failing backends. Their nodes too, unless one of them fails on a node that works: that is a fault of its own.</summary>
@@ -34,6 +42,7 @@ internal sealed class RegistrySubjects(RegistrySnapshot snapshot)
             ? failing.Select(backend => backend.Node).OfType<Node>()
             : [];
         return failing.Select(backend => Subjects.Endpoint(backend.Name)).Concat(nodes.Select(node => Subjects.Node(node.Name)))
+            .Concat(failing.Exists(backend => backend.Endpoint.Kind == EndpointKind.External) ? [Subjects.External] : [])
             .Prepend(Subjects.Service(name));
     }
 

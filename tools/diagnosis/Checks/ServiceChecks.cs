@@ -157,7 +157,7 @@ internal static class ServiceChecks
                 return DoctorChecks.BackendSilent.Diagnose(endpoint.Name,
                     $"{name} does not answer this node, so connections from here to service {service.Name} fail", verdict.Evidence,
                     remedy ?? "check that the server runs, and that its firewall admits this node if the service has clients here")
-                    .WarningIf(verdict.HasLeftHost);
+                    .WarningIf(verdict.HasLeftHost).Concerning(verdict.About);
             var drain = isDeaf ? backend[0].Attempt.DrainAdvice : "";
             return verdict is { IsAnswered: true }
                 ? null : (refused ? DoctorChecks.BackendRefused : DoctorChecks.BackendSilent).Diagnose(endpoint.Name,
@@ -169,7 +169,7 @@ internal static class ServiceChecks
                     ? $"make the server in {endpoint.Name} listen on 0.0.0.0 and :: (or on {address}) port {Text.Number(port)}{drain}" +
                         (service.Health is not null ? "" : "; a health check takes such backends out of service automatically: " +
                             $"'overlaynet service update --health tcp {service.Name}'")
-                    : remedy ?? "look just after the point where the packet was last seen");
+                    : remedy ?? "look just after the point where the packet was last seen").Concerning(verdict?.About ?? []);
         }
     }
 
@@ -225,7 +225,11 @@ internal sealed record BackendAttempt(Service Service, Endpoint Endpoint, IPAddr
         ? $"; until then, stop new connections with 'overlaynet endpoint drain {Endpoint.Name}'"
         : "";
 
-    public static IEnumerable<string> SubjectsOf(Service service, Endpoint endpoint, string? node) => node is { Length: > 0 }
-        ? [Subjects.Service(service.Name), Subjects.Endpoint(endpoint.Name), Subjects.Node(node)]
-        : [Subjects.Service(service.Name), Subjects.Endpoint(endpoint.Name)];
+    public static IEnumerable<string> SubjectsOf(Service service, Endpoint endpoint, string? node) =>
+    [
+        Subjects.Service(service.Name), Subjects.Endpoint(endpoint.Name),
+        .. endpoint.Kind == EndpointKind.External ? [Subjects.External]
+            : node is { Length: > 0 } ? [Subjects.Node(node)]
+            : Array.Empty<string>(),
+    ];
 }

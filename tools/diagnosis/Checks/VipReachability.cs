@@ -83,7 +83,7 @@ internal static class VipReachability
                 ? $"check that the network delivers {probe.Destination} to {holder.Name} and accepts it as a source there " +
                     "(port security, source/destination check, security groups)"
                 : $"run 'overlaynet doctor' and 'overlaynet floating-vip explain {vip.Name}' on {holder.Name}"))
-            .WarningIf(verdict.IsSkipped || verdict.MayAffectOnly(sender.Name));
+            .WarningIf(verdict.IsSkipped || verdict.MayAffectOnly(sender.Name)).Concerning(verdict.About);
     }
 
     /// <summary>Many hosts and networks filter ping. Then only ARP, or a rule that names the address, shows a fault.</summary>

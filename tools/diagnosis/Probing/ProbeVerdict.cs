@@ -36,6 +36,13 @@ internal sealed record ProbeVerdict(ProbeLeg? Leg, ProbeCause? Cause, IReadOnlyL
 
     public string Evidence => Details.Length == 0 ? Summary : Leg is null ? Details : $"{Summary}; {Details}";
 
+    /// <summary>
+    /// The subject that findings share if one change lets all their probes pass. A catch-all rule needs an exception for each.
+    /// </summary>
+    public IEnumerable<string> About => Cause is { IsBareReason: false, IsBacklog: false }
+        ? [Subjects.Drop($"{Where}: {(Cause.IsCatchAll ? Cause.Remedy : Cause.Text)}")]
+        : [];
+
     private string Where => Leg!.Place.Length == 0 ? Leg.Node : $"{Leg.Place} on {Leg.Node}";
 
     /// <param name="receiver">Null: the probe stays on the sender's node, or leaves the cluster.</param>

@@ -78,6 +78,37 @@ public sealed class FindingGroupTests
     ], "firewall.vrrp plain");
 
     [Fact]
+    public void Probes_that_one_rule_drops_are_one_fault() => AssertCauses(
+    [
+        Found(VxlanPath, "app to node2", Node2, Subjects.Drop("rule 1")), Found(ApiPath, "TCP 7373", Node2, Subjects.Drop("rule 1")),
+        Found(DnsUpstream, "192.0.2.53", Subjects.Drop("rule 2")),
+    ], "api.path TCP 7373", "dns.upstream 192.0.2.53");
+
+    [Fact]
+    public void Lost_egress_explains_external_backends_and_no_others() => AssertCauses(
+    [
+        Found(BackendSilent, "legacy", Subjects.External), Found(BackendSilent, "web2", Node2), Found(OutsideLost, "app"),
+        Found(NatMissing, "app"),
+    ], "backend.silent web2", "nat.missing app");
+
+    [Fact]
+    public void A_host_that_reaches_no_other_is_one_fault_with_everything_behind_its_uplink() => AssertCauses(
+    [
+        Found(VxlanPath, "app to node2", Node2, Node1, Subjects.HostUnreachable), Found(DnsUpstream, "192.0.2.53"),
+        Found(VxlanPath, "app to node3", Node3, Node1, Subjects.HostUnreachable), Found(BackendSilent, "legacy", Subjects.External),
+        Found(RegistryLag, "managers", Subjects.Managers), Found(StoreUnavailable, "node1"),
+    ], "vxlan.path app to node2");
+
+    [Fact]
+    public void Lost_full_size_packets_do_not_explain_a_backend_that_ignores_small_ones() => AssertCauses(
+        [Found(VxlanMtu, "app to node2", Node2), Found(BackendSilent, "web2", Node2)], "backend.silent web2", "vxlan.mtu app to node2");
+
+    [Fact]
+    public void Two_nodes_that_are_cut_off_are_two_faults() => AssertCauses(
+        [Summary(HealthEntry.Node, "node2", VxlanPath), Summary(HealthEntry.Node, "node3", VxlanPath)],
+        "vxlan.path node2", "vxlan.path node3");
+
+    [Fact]
     public void Separate_faults_stay_apart()
     {
         // A stopped daemon breaks no path, a rule about one node cuts off no other, and db's backend fails on a node that works.
