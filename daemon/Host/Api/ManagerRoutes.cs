@@ -36,7 +36,7 @@ internal static class ManagerRoutes
 
         NodesApi.List.Answer(call => call.Current.Nodes.Values.Listed(call, one => one.Labels, one => one.Name)),
         NodesApi.Show.Answer(call => Resolve.Node(call.Current, call.Route("ref"))),
-        NodesApi.Update.Answer((call, request) => call.Registry.Nodes.UpdateAsync(call.Route("ref"), request, call.By, call.Aborted)),
+        NodesApi.Update.Answer(UpdateNodeAsync),
         NodesApi.RotateKey.Answer(call => call.Registry.Nodes.RetireKeyAsync(call.Route("ref"), call.By, call.Aborted)),
         AgentsApi.Heartbeat.Answer((call, request) =>
         {
@@ -98,6 +98,21 @@ internal static class ManagerRoutes
         var written = await call.Registry.Networks.PruneAsync(call.By, call.Aborted);
         return new Written<List<Network>>([.. written.Value], written.Revision);
     }
+
+    private static async Task<Written<Node>> UpdateNodeAsync(ApiCall call, NodeUpdateRequest request)
+    {
+        var before = call.Current;
+        var written = await call.Registry.Nodes.UpdateAsync(call.Route("ref"), request, call.By, call.Aborted);
+        if (request.Availability == NodeAvailability.Drain && LostAllBackends(before, call.Registry.Current).ToList() is [_, ..] services)
+            call.Warn($"these services have no backend on another node, so new connections to them fail: {Assessment.List(services)}");
+        return written;
+    }
+
+    private static IEnumerable<string> LostAllBackends(Snapshot before, Snapshot after) =>
+        from service in after.Services.Values
+        where before.Services.TryGetValue(service.Id, out var was) && before.BackendsOf(was).Eligible.Any()
+            && !after.BackendsOf(service).Eligible.Any()
+        select service.Name;
 
     private static async Task<Written<Network>> UpdateNetworkAsync(ApiCall call, NetworkUpdateRequest request)
     {

@@ -198,7 +198,7 @@ public sealed class DeploymentTests(HealthCluster health)
         Assert.Equal((1, ""), (refused.Code, refused.Output));
         Assert.Contains("no healthy backend on another node", refused.Error, StringComparison.Ordinal);
 
-        health.Manager.Cli("node", "drain", "node2");
+        Assert.Contains("no backend on another node", health.Manager.Cli("node", "drain", "node2").Error, StringComparison.Ordinal);
         Wait.Until("node2 knows", () => (string?)Worker.CliJson("node", "inspect", "node2")[0]!["availability"] == "drain");
         var drained = Worker.TryCli("service", "rollout", "--force", service.Name, "--", "echo", "ran");
         health.Manager.Cli("node", "activate", "node2");
