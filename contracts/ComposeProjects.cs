@@ -4,10 +4,13 @@ namespace OverlayNet.Contracts;
 public static class ComposeLabels
 {
     public const string Project = "com.docker.compose.project", Service = "com.docker.compose.service";
-    public const string OneOff = "com.docker.compose.oneoff";
+    public const string OneOff = "com.docker.compose.oneoff", Folder = "com.docker.compose.project.working_dir";
 
     /// <summary>On the containers of <c>overlaynet compose up</c>: a hash of their configuration.</summary>
     public const string Deployed = "overlaynet.compose.hash";
+
+    /// <summary>The container is one of <c>docker compose run</c>.</summary>
+    public static bool IsOneOff(IReadOnlyDictionary<string, string> labels) => labels.GetValueOrDefault(OneOff) == "True";
 }
 
 /// <param name="Project">A Compose project's name.</param>

@@ -37,6 +37,29 @@ public sealed class ComposeUpTests(DockerCluster cluster) : IClassFixture<Docker
         Assert.Equal(["one", "two"], load.Says("two").Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Distinct());
         Assert.Equal(["web node1"], Running());
         Assert.Contains("single is up to date: 1 container on 1 host", Up("V=two"), StringComparison.Ordinal);
+
+        var before = Ids();
+        Run("V=two overlaynet compose up --force-recreate web").Succeeded();
+        Assert.NotEqual(before, Ids());
+        Assert.Equal(["web node1"], Running());
+        Assert.Matches("(?s)exit code 2.*no such service", $"{Run("V=two overlaynet compose up --force-recreate db")}");
+        Assert.Matches("(?s)exit code 2.*cannot have port 8601:80", $"{Run("V=two overlaynet compose -p twin up")}");
+        Assert.Matches("(?s)exit code 2.*a project of the same name",
+            $"{Run("mkdir single; cd single; sed 's/web:/wiki:/; s/8601/8602/' ../*.yaml >compose.yaml; V=two overlaynet compose up")}");
+    }
+
+    [Fact]
+    public void A_service_does_not_leave_its_images_volume_or_a_read_only_one_behind()
+    {
+        cluster.Hosts[0].Run("import", "--change", "VOLUME /data", Images.Tar(Images.Busybox), "stateful:1");
+        Project("behind", "db: {<<: *box, image: 'stateful:1', deploy: {placement: {constraints: [node.hostname == $ON]}}}");
+        Up("ON=node1");
+        Assert.Matches("(?s)exit code 2.*without the data of behind-db-1 on node1", $"{Run("ON=node2 overlaynet compose up")}");
+        Run("ON=node1 overlaynet compose down").Succeeded();
+
+        cluster.Hosts[0].Run("volume", "create", "behind_site");
+        Project("behind", "web: {<<: *box, volumes: ['site:/site:ro'], deploy: {replicas: 2}}", "volumes: {site: }");
+        Assert.Matches("(?s)exit code 2.*node2 lacks the volume behind_site.*node1 has it", $"{Run("overlaynet compose up")}");
     }
 
     [Fact]
@@ -99,6 +122,9 @@ public sealed class ComposeUpTests(DockerCluster cluster) : IClassFixture<Docker
         Up("");
 
         Assert.Equal(["renamed node2"], Running());
+        Run("overlaynet compose down").Succeeded();
+        Project("folder", $"renamed: {db}{onNode2.Replace("node2", "node1", StringComparison.Ordinal)}");
+        Assert.Matches("(?s)exit code 2.*node1 lacks .*/disk/data.*node2 has it", $"{Run("overlaynet compose up")}");
     }
 
     [Fact]

@@ -41,14 +41,20 @@ internal sealed class ComposeCommands(Shell shell)
     {
         var dry = new Option<bool>("--dry-run") { Description = "Check the hosts and print the plan, but change nothing." };
         var build = new Option<bool>("--build") { Description = "Build the project's images on this host, even if they exist." };
+        var recreate = new Option<string[]>("--force-recreate")
+        {
+            HelpName = "SERVICE",
+            Description = "Replace this service's containers even if they are up to date, as after a change to a mounted file. " +
+                "Default: none. Repeatable.",
+        };
         var timeout = new DurationOption("--timeout", new("0", "1d"),
             $"How long a new container may take to become healthy, unless its healthcheck allows more. Default: {Durations.Format(DefaultTimeout)}.");
         var command = new CliCommand("up", "Deploy or update a project, one container at a time. On failure, go back to the previous ones.",
-            "compose up", "compose up --dry-run", "compose up --build -p shop -f compose.prod.yaml") { dry, build, timeout };
+            "compose up", "compose up --dry-run", "compose up --build -p shop -f compose.prod.yaml") { dry, build, recreate, timeout };
         Changes(command, async (parsed, api, project, cancellation) =>
         {
-            var options = new UpOptions(parsed.GetValue(dry), parsed.GetValue(build), timeout.ValueIn(parsed) ?? DefaultTimeout,
-                shell.Host.RemoteIn(parsed));
+            var options = new UpOptions(parsed.GetValue(dry), parsed.GetValue(build), parsed.GetValue(recreate) ?? [],
+                timeout.ValueIn(parsed) ?? DefaultTimeout, shell.Host.RemoteIn(parsed));
             using var up = new ProjectUp(api, project, FileSection.All(parsed.RootCommandResult.Command), options,
                 parsed.InvocationConfiguration.Output, parsed.InvocationConfiguration.Error);
             await up.RunAsync(cancellation);

@@ -10,6 +10,9 @@ internal sealed record Container(string Id, string Name, string Node, string Ser
 {
     /// <summary>See <see cref="ComposeLabels.Deployed"/>; null: plain Compose has created it.</summary>
     public string? Hash { get; init; }
+
+    /// <summary>The folder of the project that has created it.</summary>
+    public string? Folder { get; init; }
     public string ImageId { get; init; } = "";
 
     /// <summary>created, running, restarting, paused, exited or dead.</summary>
@@ -41,6 +44,7 @@ internal sealed record Container(string Id, string Name, string Node, string Ser
         return new((string)inspection["Id"]!, ((string)inspection["Name"]!).TrimStart('/'), node, service)
         {
             Hash = (string?)labels?[ComposeLabels.Deployed],
+            Folder = (string?)labels?[ComposeLabels.Folder],
             ImageId = (string)inspection["Image"]!,
             Status = (string)state["Status"]!,
             ExitCode = (int?)state["ExitCode"] ?? 0,

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
@@ -12,6 +13,7 @@ internal sealed class ProjectNodes
 {
     private readonly Dictionary<string, DockerCli> _dockers;
     private readonly Dictionary<string, string> _architectures = [];
+    private readonly ConcurrentDictionary<(string Node, string Path), Task<bool?>> _paths = [];
     private readonly RegistrySnapshot _snapshot;
 
     /// <param name="urls">From the Compose file.</param>
@@ -92,50 +94,16 @@ internal sealed class ProjectNodes
         }
     }
 
-    /// <summary>Checks that a host has the files and external volumes of the services that it is to run.</summary>
-    /// <returns>What it lacks.</returns>
-    public async Task<List<Problem>> MissingOnAsync(string node, IReadOnlyList<ProjectService> services, CancellationToken cancellation)
-    {
-        var (docker, problems) = (this[node], new List<Problem>());
-        // Compose creates an empty folder for a writable mount. That is right only if its data is nowhere else.
-        foreach (var (service, path) in services.SelectMany(service => service.Config.Paths, (service, path) => (service, path))
-            .DistinctBy(use => use.path))
-        {
-            if (await HasPathAsync(docker, path.Path, cancellation) != false)
-                continue;
-            var lack = $"{node} lacks {path.Path}, which service '{service.Key}' mounts";
-            if (service is { Placement.IsTied: true, Workload.Constraints: [] } && path.IsWritable
-                && await OtherNodeWithAsync(node, path.Path, cancellation) is { } holder)
-                problems.Add(new Problem(service.Workload.Place, $"{lack}, and {holder} has it",
-                    "name the service's host in 'deploy.placement.constraints', as 'node.hostname == NODE'"));
-            else if (!path.IsWritable || Path.Exists(path.Path))
-                problems.Add(new Problem(service.Workload.Place, lack, "copy it to the same path there"));
-        }
-        var volumes = services.SelectMany(service => service.Config.ExternalVolumes, (service, name) => (service, name)).ToList();
-        var present = await docker.InspectAsync("volume", [.. volumes.Select(use => use.name)], cancellation);
-        problems.AddRange(volumes.ExceptBy(present.Select(volume => (string?)volume["Name"]), use => use.name).Select(use =>
-            new Problem(use.service.Workload.Place, $"{node} lacks the external volume {use.name} of service '{use.service.Key}'",
-                $"run '{docker.Typed} volume create {use.name}'")));
-        return problems;
-    }
-
-    private async Task<string?> OtherNodeWithAsync(string node, string path, CancellationToken cancellation)
-    {
-        foreach (var other in Found.Hosts.Where(host => host.Node != node && host.DockerId is not null))
-        {
-            if (await HasPathAsync(this[other.Node], path, cancellation) == true)
-                return other.Node;
-        }
-        return null;
-    }
+    /// <returns>Null: that Docker has not answered.</returns>
+    public Task<bool?> HasPathAsync(string node, string path, CancellationToken cancellation) =>
+        _paths.GetOrAdd((node, path), _ => ProbePathAsync(node, path, cancellation));
 
     /// <summary>Docker checks a container's mounts before its image, so this needs no shell on the host and creates nothing.</summary>
-    /// <returns>Null: that Docker has not answered.</returns>
-    private static async Task<bool?> HasPathAsync(DockerCli docker, string path, CancellationToken cancellation)
+    private async Task<bool?> ProbePathAsync(string node, string path, CancellationToken cancellation)
     {
         const string image = "overlaynet.invalid/absent";
         var mount = $"type=bind,\"source={path.Replace("\"", "\"\"", StringComparison.Ordinal)}\",target=/path";
-        var error = (await docker.TryRunAsync(["create", "--pull", "never", "--mount", mount, image], cancellation)).Error;
+        var error = (await this[node].TryRunAsync(["create", "--pull", "never", "--mount", mount, image], cancellation)).Error;
         return error.Contains("path does not exist", StringComparison.Ordinal) ? false
             : error.Contains(image, StringComparison.Ordinal) ? true
             : null;

@@ -7,8 +7,9 @@ using OverlayNet.Tools.Output;
 namespace OverlayNet.Tools.Projects;
 
 /// <param name="Build">Build images even if they exist.</param>
+/// <param name="Recreate">The services whose containers are replaced even if they are up to date.</param>
 /// <param name="Remote">How the daemon is reached; null: it is on this host.</param>
-internal sealed record UpOptions(bool DryRun, bool Build, TimeSpan Timeout, SshHost? Remote);
+internal sealed record UpOptions(bool DryRun, bool Build, IReadOnlyList<string> Recreate, TimeSpan Timeout, SshHost? Remote);
 
 /// <summary><c>compose up</c>: checks everything, prints the plan, and then carries it out or goes back.</summary>
 internal sealed class ProjectUp : IDisposable
@@ -81,6 +82,9 @@ internal sealed class ProjectUp : IDisposable
     private async Task CheckAsync(CancellationToken cancellation)
     {
         var workloads = ProjectService.InOrder(_project.Application.Workloads);
+        if (_options.Recreate.Except(workloads.Select(one => one.Key)).FirstOrDefault() is { } unknown)
+            throw new CommandFailure(ExitCodes.BadInput, $"--force-recreate '{unknown}': the project has no such service",
+                $"use one of {string.Join(", ", workloads.Select(one => one.Key))}");
         var configs = await _compose.ReadAsync(workloads.Select(one => one.Key), _progress, cancellation);
         var networks = _conversion.Services.Where(one => one.Name is not null)
             .ToDictionary(one => one.Source.Workload,
@@ -98,17 +102,19 @@ internal sealed class ProjectUp : IDisposable
                 _containers.Exists(one => one.Hash is not null)
                     ? $"it is no part of the deployment; remove it with '{_nodes[plain.Node].Typed} rm --force {plain.Name}'"
                     : $"run 'docker compose down' for the project on {plain.Node} first, which keeps its volumes");
+        if (Orphans.FirstOrDefault(one => one.Folder is not null && one.Folder != _project.Files.ProjectDirectory) is { } foreign)
+            throw new CommandFailure(ExitCodes.BadInput,
+                $"nothing was changed: this would remove {foreign}, which a project of the same name in {foreign.Folder} has started",
+                $"give this project its own name with -p or 'name:', or run '{_nodes[foreign.Node].Typed} rm --force {foreign.Name}'");
         _spread = ReplicaSpread.Of(_services, _nodes.Found.Usable, _containers.ToLookup(container => container.Service));
-        Refuse([.. from service in _services
-                   from old in Predecessors(service)
-                   where service.Placement.IsTied && !_spread[service.Key].ContainsKey(old.Node)
-                   select new Problem(service.Workload.Place, $"service '{service.Key}' would start without the data of {old}",
-                       $"add 'node.hostname == {old.Node}' to its 'deploy.placement.constraints'")]);
         var placed = _services.SelectMany(service => _spread[service.Key].Keys, (service, node) => (service, node))
             .OrderBy(one => one.node, StringComparer.Ordinal).ToLookup(one => one.node, one => one.service);
         await _nodes.CheckAsync(placed.Select(host => host.Key), cancellation);
-        Refuse([.. (await Task.WhenAll(placed.Select(host => _nodes.MissingOnAsync(host.Key, [.. host], cancellation))))
-            .SelectMany(all => all)]);
+        var (data, problems) = (new DataCheck(_nodes), new List<Problem>());
+        foreach (var service in _services)
+            problems.AddRange(
+                await data.RunAsync(service, _spread[service.Key].Keys, ContainersOf(service), Predecessors(service), cancellation));
+        Refuse(problems);
         await _images.PlanAsync(placed.SelectMany(host => host, (host, one) => (host.Key, one.Config))
             .ToLookup(one => one.Key, one => one.Config),
             _options.Build, _options.DryRun, cancellation);
@@ -120,7 +126,8 @@ internal sealed class ProjectUp : IDisposable
         foreach (var service in _services)
         {
             var steps = UpdatePlan.Of(service, _spread[service.Key], ContainersOf(service), container =>
-                container.Hash == service.Config.Hash && container.ImageId == _images.IdOf(container.Node, service.Config.Image)
+                !_options.Recreate.Contains(service.Key)
+                && container.Hash == service.Config.Hash && container.ImageId == _images.IdOf(container.Node, service.Config.Image)
                 // A container loses its network with the container that owns it.
                 && (container.NetworkOwner is not { } owner || service.Workload.SharesWith.Count == 0
                     || (!leaving.Contains(owner) && _containers.Exists(other => other.Id == owner))));

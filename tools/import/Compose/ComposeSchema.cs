@@ -64,6 +64,13 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
 
     private FileNode SubstituteQuietly(FileNode node) => variables.Quiet.In(node);
 
+    private FileNode Misplaced(FileNode extension)
+    {
+        problems.Add(new Problem(extension.Place, $"{ExtensionSettings.Key} has no effect here",
+            "move it directly under the service or network, or to the top level"));
+        return extension;
+    }
+
     private FileNode ReadField(Shape shape, MapEntry entry)
     {
         if (entry.Key.Any(char.IsUpper))
@@ -118,6 +125,7 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
     {
         var shapes = scalars.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(key => (Key: key, Shape: Scalar)).Concat(others)
             .ToDictionary(field => field.Key, field => field.Shape, StringComparer.OrdinalIgnoreCase);
+        shapes.TryAdd(ExtensionSettings.Key, (schema, node) => schema.Misplaced(node));
         return (schema, node) => node is not MapNode map ? null : map with
         {
             Entries = [.. map.Entries.Where(entry => shapes.ContainsKey(entry.Key))

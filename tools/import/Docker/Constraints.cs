@@ -11,6 +11,11 @@ internal static partial class Constraints
 
     public static bool IsSupported(string constraint) => Expression().IsMatch(constraint);
 
+    /// <summary>It is meant to keep a service off one node, but there is no such node.</summary>
+    public static bool ExcludesUnknownNode(string constraint, IEnumerable<Node> nodes) => Expression().Match(constraint) is var match
+        && match.Groups["key"].Value.ToLowerInvariant() is "node.hostname" or "node.id" && match.Groups["operator"].Value == "!="
+        && nodes.All(node => Allows(constraint, node));
+
     /// <param name="constraint">A supported one.</param>
     public static bool Allows(string constraint, Node node)
     {

@@ -63,6 +63,9 @@ internal sealed class Placements(SourceApplication application, ExistingCluster 
         if (one.Constraints.Where(constraint => Constraints.IsSupported(constraint.Text)).ToList() is not [var first, ..] constraints)
             return null;
         into.Input.Budget.Repeat(first.Place, cluster.DataNodes.Count);
+        foreach (var constraint in constraints.Where(constraint => Constraints.ExcludesUnknownNode(constraint.Text, cluster.DataNodes)))
+            Doubt(constraint.Place, $"the constraint '{constraint.Text}' of service '{one.Key}' names no node that runs containers",
+                "compare it with 'overlaynet node ls', and correct or remove it");
         var nodes = cluster.DataNodes.Where(node => constraints.TrueForAll(constraint => Constraints.Allows(constraint.Text, node)))
             .Select(node => node.Name).ToList();
         if (nodes.Count == 0)

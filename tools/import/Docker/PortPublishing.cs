@@ -1,12 +1,14 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Contracts.Input;
 
 namespace OverlayNet.Tools.Import.Docker;
 
 /// <summary>Decides which published ports move to a service, and which stay with Docker because a service would change their
 /// meaning.</summary>
 /// <param name="foreign">The cluster's services that do not belong to the application.</param>
-internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnumerable<Service> foreign, int maxPorts, Imported into)
+internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnumerable<Service> foreign, int maxPorts, Imported into,
+    List<Problem> problems)
 {
     private const int DnsPort = 53;
     private const string AllIPv4 = "0.0.0.0", AllIPv6 = "::", AnyAddress = "*";
@@ -46,7 +48,10 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
                 : moved.Count == maxPorts ? $"a service has at most {maxPorts} ports"
                 : null);
             (obstacle is null ? moved : kept).Add(port);
-            if (obstacle is not null)
+            // A deployment would close the port that the service has now, and open one that never gets traffic.
+            if (into.IsDeployment && Holder(port) is not null)
+                problems.Add(new(port.Place, $"service '{service.Name}' cannot have port {port}, because {obstacle}", Remedy(port)));
+            else if (obstacle is not null)
                 into.Note(port.Place, $"port {port} of service '{service.Name}' stays with Docker, because {obstacle}",
                     Remedy(port));
         }

@@ -54,7 +54,7 @@ internal sealed class ServiceConversion
             _taken.Add(name);
             _placed.UnionWith(NetworksOf(service).Select(network => (network.Name, name)));
         }
-        var publishing = new PortPublishing(_application.Services, _foreign, InputLimit.Ports.Max, _into);
+        var publishing = new PortPublishing(_application.Services, _foreign, InputLimit.Ports.Max, _into, problems);
         var existing = _names.ToDictionary(entry => entry.Key.Workload, entry =>
             NetworksOf(entry.Key).Select(network => _own.GetValueOrDefault((network.Name, entry.Value))).OfType<Service>()
                 .FirstOrDefault());

@@ -7,7 +7,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 internal static class ContainerLifecycle
 {
     /// <summary>How long a server has to close its ports after a signal that may stop it.</summary>
-    public static readonly TimeSpan SignalGrace = TimeSpan.FromSeconds(1.5);
+    private static readonly TimeSpan SignalGrace = TimeSpan.FromSeconds(1.5);
 
     /// <summary>How long a container whose services have no ports is expected to open one.</summary>
     private static readonly TimeSpan MaxPortWait = TimeSpan.FromSeconds(10);

@@ -84,7 +84,7 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     /// service's name only with <c>--use-aliases</c>.
     /// </summary>
     private bool IsOneOff(ContainerEndpoint attached) => container.Config?.Labels is { } labels
-        && labels.GetValueOrDefault(ComposeLabels.OneOff) == "True"
+        && ComposeLabels.IsOneOff(labels)
         && !(attached.Docker?.Aliases ?? attached.Endpoint.Aliases).Contains(ComposeService ?? "");
 
     /// <returns>Null: they are up to date.</returns>

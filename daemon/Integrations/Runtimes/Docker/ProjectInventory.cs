@@ -42,7 +42,7 @@ internal sealed class ProjectInventory(IClusterView cluster, Func<DockerApi?> do
                     .. from entry in await api.AllContainersAsync(cancellation)
                        let labels = entry.Labels ?? []
                        where labels.GetValueOrDefault(ComposeLabels.Project) == query.Project
-                           && labels.GetValueOrDefault(ComposeLabels.OneOff) != "True"
+                           && !ComposeLabels.IsOneOff(labels)
                        // A link adds a name with a second slash.
                        select new ProjectContainer(entry.Id, entry.Names?.Find(name => name.LastIndexOf('/') == 0)?[1..] ?? entry.Id,
                            labels.GetValueOrDefault(ComposeLabels.Service, ""), host.Node, entry.Image ?? "", entry.State ?? "",

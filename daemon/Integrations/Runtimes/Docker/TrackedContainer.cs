@@ -49,7 +49,7 @@ internal sealed class TrackedContainer
         var (snapshot, labels) = (_snapshot(), container.Config?.Labels ?? []);
         var networks = snapshot.Networks.Values
             .Where(network => container.NetworkSettings?.Networks?.ContainsKey(NetworkLabels.NameInDocker(network)) == true).ToList();
-        var names = labels.GetValueOrDefault(ComposeLabels.OneOff) == "True" ? null : labels.GetValueOrDefault(DriverOptions.ServiceKey);
+        var names = ComposeLabels.IsOneOff(labels) ? null : labels.GetValueOrDefault(DriverOptions.ServiceKey);
         return networks.Count == 0 ? null : new ContainerExit(container.Name.TrimStart('/'),
             [.. networks.SelectMany(network => ContainerNames.Services(snapshot, network, names).Ids)], isFinished);
     }

@@ -125,6 +125,7 @@ public sealed class PlacementTests : ImportFixture
     [InlineData("web: {x-overlaynet: {replicas: 2}}", "", "'replicas' cannot be set under x-overlaynet")]
     [InlineData("web: {x-overlaynet: [a]}", "", "must be a mapping")]
     [InlineData("web: {}, host: {network_mode: host, x-overlaynet: {drain: 1s}}", "", "settings cannot apply")]
+    [InlineData("web: {deploy: {x-overlaynet: {drain: 1s}}}", "", "x-overlaynet has no effect here")]
     [InlineData("web: {}", "x-overlaynet: {drain: 1s}", "no top-level key 'drain'")]
     [InlineData("web: {deploy: {replicas: many}}", "", "'many' is not a number of replicas")]
     [InlineData("web: {deploy: {mode: everywhere}}", "", "no mode 'everywhere'")]
@@ -136,6 +137,7 @@ public sealed class PlacementTests : ImportFixture
     [InlineData("web: {}", "networks: {default: {ipam: {config: [{subnet: 10.7.0.0/24}]}}}", "gateway 10.7.0.1")]
     [InlineData("web: {deploy: {placement: {constraints: [engine.labels.a == b]}}}", "", "cannot be kept")]
     [InlineData("web: {deploy: {placement: {constraints: [node.labels.ssd == true]}}}", "", "no node meets")]
+    [InlineData("web: {deploy: {placement: {constraints: [node.hostname != m2]}}}", "", "names no node")]
     public async Task What_cannot_be_kept_comes_first(string services, string rest, string change)
     {
         var first = (await Import(Project(services, rest))).Notes.Split('\n')[0];
