@@ -103,7 +103,14 @@ internal static class Pages
         new("docs/guides/vip-tracking.md"),
         new("docs/guides/vip-clouds.md") { Untyped = [("/actions/assign", "takes a cloud's API: TakeoverProgramTests")] },
         new("docs/reference/floating-vips.md"),
-        new("docs/migrate/compose.md") { Files = [("image: postgres", "/root/compose.yaml", "true")] },
+        new("docs/migrate/compose.md")
+        {
+            Files =
+            [
+                ("image: postgres", "/root/compose.yaml", "true"),
+                ("x-overlaynet", "/root/settings.yaml", "overlaynet import compose compose.yaml settings.yaml | grep allow-from"),
+            ],
+        },
         new("docs/migrate/swarm.md"),
         new("docs/migrate/keepalived.md") { Files = [("vrrp_instance", "/root/keepalived.conf", "true")] },
         new("docs/migrate/consul.md")
