@@ -18,6 +18,9 @@ public sealed class BridgeLimitTests
             "for i in $(seq 1017); do setpriv --pdeathsig KILL unshare --net sleep 1800 & echo $!; done; echo started; wait")
             .Says("started");
         var pids = crowd.Output.Split('\n')[..1017];
+        // Until its unshare has run, a process is still in the namespace of the machine, which must never be attached.
+        Wait.Until("each has a namespace of its own", () => !pids.Select(NamespaceOf).Contains(NamespaceOf("self")),
+            TimeSpan.FromMinutes(2));
         Parallel.ForEach(pids, new ParallelOptions { MaxDegreeOfParallelism = 16 }, pid =>
             Commands.Run("curl", "-sS", "--fail-with-body", "--unix-socket", node.Socket, "http://node/v1/attach", "-d",
                 $$"""{"network":"app","netns":"/proc/{{pid}}/ns/net"}""").Succeeded());
@@ -33,6 +36,8 @@ public sealed class BridgeLimitTests
         Assert.StartsWith("web1 ", Assert.Single(late.Ask("http://web/", 1)));
         EndGradually(node, pids);
     }
+
+    private static string? NamespaceOf(string pid) => new FileInfo($"/proc/{pid}/ns/net").LinkTarget;
 
     private static int BridgePorts(ClusterNode node) =>
         int.Parse(Sh(node.NetworkNamespace("app"), "ip -br link show master br0 | wc -l"));
