@@ -28,7 +28,7 @@ internal sealed record NetworkForwards(VipNetwork Network, IPAddress Inside, IRe
 /// The network with the default route must win, because replies leave through it. Its rules therefore come before the standard priority.
 /// Those of other networks come after it, and masquerade the client so that replies return.
 /// </remarks>
-internal sealed class ContainerPortTables(NfFamily family, string owner)
+internal sealed class ContainerPortTables(NfFamily family, IngressHost host)
 {
     private const string Comment = "overlaynet", Addresses = "addresses", Ports = "ports";
     private const int PortKeyLength = 8;
@@ -40,7 +40,7 @@ internal sealed class ContainerPortTables(NfFamily family, string owner)
     internal NfFamily Family => family;
 
     /// <summary>With the prefix of the services' tables, so that a stale copy is removed like theirs.</summary>
-    internal NfTable HostName { get; } = new(family, IngressTables.TablePrefix + owner);
+    internal NfTable HostName { get; } = new(family, IngressTables.TablePrefix + host.Owner);
 
     internal NfTable NetworkName { get; } = new(family, "overlaynet-container-ports");
 
@@ -79,7 +79,7 @@ internal sealed class ContainerPortTables(NfFamily family, string owner)
     }
 
     /// <param name="isContested">Whether a service publishes the port too. The container had it first, and keeps it.</param>
-    internal OwnedTable Host(IReadOnlyList<NetworkForwards> networks, Func<ContainerPort, bool> isContested)
+    internal OwnedTable Host(IReadOnlyList<NetworkForwards> networks, Func<ContainerPort, bool> isContested, HostSockets sockets)
     {
         var maps = (
             from network in networks
@@ -103,6 +103,8 @@ internal sealed class ContainerPortTables(NfFamily family, string owner)
                     forward => new NfElement(map.Name, HostKey(forward), Convert.ToHexString(Octets(forward.Inside))))),
             ],
         };
+        if (maps.Exists(map => map.Bound))
+            table = OtherLinks.AddTo(table, host, sockets);
         foreach (var early in Both.Where(early => maps.Exists(map => map.Early == early)))
         {
             foreach (var (name, hook) in new[] { ("prerouting", NfHook.PreRouting), ("output", NfHook.Output) })
@@ -113,15 +115,20 @@ internal sealed class ContainerPortTables(NfFamily family, string owner)
                 [
                     // NAT comes before the kernel drops packets for 127.0.0.1 that a neighbour has sent.
                     .. hook == NfHook.PreRouting ? new[] { ("loopback is local", Skip(Match().MatchDestination(_loopback))) } : [],
-                    // nft reads a port translation back only after a match of the protocol.
-                    .. from map in maps.Where(map => map.Early == early)
-                       from protocol in Protocols(map.Forwards)
-                       select ("to the network", LoadKey(Match().MatchL4Protocol(protocol).MatchLocalDestination(), map.Bound)
-                           .Map(map.Name, 0, 8).Immediate(12, map.Inside.GetAddressBytes()).DestinationNat(family, 12, 8)),
+                    .. Translations(early, bound: false),
+                    .. hook == NfHook.PreRouting && maps.Exists(map => map.Bound) ? new[] { OtherLinks.Guard(Match()) } : [],
+                    .. Translations(early, bound: true),
                 ]);
             }
         }
         return table.With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat), networks.SelectMany(SourceNat));
+
+        // nft reads a port translation back only after a match of the protocol.
+        IEnumerable<(string, NfExpressions)> Translations(bool early, bool bound) =>
+            from map in maps.Where(map => (map.Early, map.Bound) == (early, bound))
+            from protocol in Protocols(map.Forwards)
+            select ("to the network", LoadKey(Match().MatchL4Protocol(protocol).MatchLocalDestination(), bound)
+                .Map(map.Name, 0, 8).Immediate(12, map.Inside.GetAddressBytes()).DestinationNat(family, 12, 8));
     }
 
     /// <summary>The table in the network's namespace.</summary>

@@ -6,19 +6,18 @@ using OverlayNet.Vip.Balancers;
 namespace OverlayNet.Vip.Ingress;
 
 /// <summary>Makes the kernel publish the ports of this node's containers (<see cref="ContainerPortTables"/>). Not thread-safe.</summary>
-/// <param name="owner">Tells this node's tables from those of another daemon on the same host.</param>
-internal sealed class ContainerPorts(string owner)
+internal sealed class ContainerPorts(IngressHost node)
 {
     private const string Name = "container ports";
-    private readonly ContainerPortTables[] _families = [new(NfFamily.IPv4, owner), new(NfFamily.IPv6, owner)];
+    private readonly ContainerPortTables[] _families = [new(NfFamily.IPv4, node), new(NfFamily.IPv6, node)];
 
     // VNIs of networks whose namespace is known to have none of these tables. Most networks are opened only once.
     private readonly HashSet<int> _withoutTables = [];
 
     /// <param name="nft">The host's ruleset.</param>
     /// <param name="write">False: only report the differences.</param>
-    internal void Reconcile(VipConfig config, NetworkNamespace host, NfTables nft, bool write, List<VipChange> changes,
-        List<VipError> errors)
+    internal void Reconcile(VipConfig config, NetworkNamespace host, NfTables nft, HostSockets sockets, bool write,
+        List<VipChange> changes, List<VipError> errors)
     {
         var present = _families.ToDictionary(tables => tables, tables => Elements(nft, tables.HostName));
         var published = new List<NetworkForwards>();
@@ -52,7 +51,7 @@ internal sealed class ContainerPorts(string owner)
         foreach (var tables in _families)
         {
             var networks = published.FindAll(network => IngressTables.FamilyOf(network.Inside) == tables.Family);
-            var table = networks.Count == 0 ? null : tables.Host(networks, Contested(config, networks, errors).Contains);
+            var table = networks.Count == 0 ? null : tables.Host(networks, Contested(config, networks, errors).Contains, sockets);
             if (Update(host, nft, tables.HostName, table, write))
                 changes.Add(new VipChange(Name, "all", "host", $"{tables.HostName} updated"));
         }

@@ -18,6 +18,10 @@ internal sealed record HostForward(PortRange Ports, IPEndPoint Inside, Publicati
     /// <summary>It is on a floating VIP, and applies only while that is among the <see cref="HeldAddresses"/>.</summary>
     internal bool NeedsHeldAddress { get; init; } = Publication.IsFloating || Publication.Port.IsOnFloatingVip;
 
+    /// <summary>Of other hosts, only those on the address's own link reach it. An allowlist takes the place of this rule.</summary>
+    internal bool IsBoundToLink { get; init; } = Publication is { IsFloating: false, Port.On.PrefixLength: > 0, Service.AllowFrom.Count: 0 }
+        && !IPAddress.IsLoopback(Publication.Port.On.Value.BaseAddress);
+
     /// <summary>New connections are dropped, so that their clients try again, while the balancer is not yet ready for it.</summary>
     internal bool IsSuspended { get; init; }
 

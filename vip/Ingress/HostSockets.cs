@@ -8,6 +8,11 @@ namespace OverlayNet.Vip.Ingress;
 /// <summary>A listening TCP socket, or a UDP socket without a peer.</summary>
 internal readonly record struct Listener(byte Protocol, IPAddress Address, ushort Port, uint Inode)
 {
+    private const int FirstEphemeralPort = 32768;
+
+    /// <summary>It may be a client's socket, which is gone in a moment.</summary>
+    internal bool MayBeClient => Protocol == VipPort.Udp && Port >= FirstEphemeralPort;
+
     private bool IsOnAllAddresses => Address.Equals(IPAddress.Any) || Address.Equals(IPAddress.IPv6Any);
 
     /// <summary>Whether publishing the ports would take its traffic. One on all IPv6 addresses usually takes IPv4 too.</summary>
@@ -16,13 +21,30 @@ internal readonly record struct Listener(byte Protocol, IPAddress Address, ushor
         : ports.Covers(Address));
 }
 
-/// <summary>A host's listening sockets and addresses at one moment. Each is read when it is first needed.</summary>
+/// <summary>A host's listening sockets, addresses and links at one moment. Each is read when it is first needed.</summary>
 /// <param name="reserved">See <see cref="IngressHost.Reserved"/>.</param>
 public sealed class HostSockets(NetworkNamespace host, IReadOnlyList<IPEndPoint> reserved)
 {
     private Dictionary<byte, List<Listener>> Listeners { get; init; } = [];
 
-    internal HashSet<IPAddress> Addresses => field ??= ReadAddresses();
+    internal HashSet<IPAddress> Addresses => field ??= [.. LinkAddresses.Select(address => address.Address)];
+
+    /// <summary>Bridges that have only containers, such as Docker's.</summary>
+    internal IEnumerable<string> ContainerBridges => Links.Where(link => link.Kind == "bridge")
+        .ExceptBy(Links.Where(port => port.Kind != "veth").Select(port => port.Master), bridge => bridge.Index)
+        .Select(bridge => bridge.Name).Order(StringComparer.Ordinal);
+
+    /// <summary>Addresses of lo and of dummy links, which other hosts can reach only through some other link.</summary>
+    internal IEnumerable<IPAddress> AddressesWithoutLink =>
+        from address in LinkAddresses
+        join link in Links on address.Interface equals link.Index
+        where (link.Kind == "dummy" || link.Flags.HasFlag(LinkFlags.Loopback)) && !IPAddress.IsLoopback(address.Address)
+            && !address.Address.IsIPv6LinkLocal
+        select address.Address;
+
+    private List<LinkAddress> LinkAddresses => field ??= Read(route => new RouteAddresses(route).Dump());
+
+    private List<Link> Links => field ??= Read(route => new RouteLinks(route).Dump());
 
     /// <summary>The process that has one of the ports; null: none has, or they are for addresses that this host does not have.</summary>
     public static PortHolder? HolderOnThisHost(PortRange ports, IReadOnlyList<IPEndPoint> reserved) => HolderFinder(reserved)(ports);
@@ -64,9 +86,9 @@ public sealed class HostSockets(NetworkNamespace host, IReadOnlyList<IPEndPoint>
            select new Listener(protocol, socket.Address, (ushort)socket.Port, socket.Inode),
     ];
 
-    private HashSet<IPAddress> ReadAddresses()
+    private T Read<T>(Func<NetlinkSocket, T> read)
     {
         using var route = NetlinkSocket.Open(NetlinkProtocol.Route, host);
-        return [.. new RouteAddresses(route).Dump().Select(address => address.Address)];
+        return read(route);
     }
 }

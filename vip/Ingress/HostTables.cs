@@ -15,8 +15,8 @@ internal sealed class HostTables(IngressHost host, HeldAddresses held, TimeProvi
 {
     // Replies that were under way during a change have arrived by then.
     private static readonly TimeSpan SecondSweepAfter = TimeSpan.FromSeconds(2);
-    private readonly PortGrants _grants = new();
-    private readonly ContainerPorts _containers = new(host.Owner);
+    private readonly PortGrants _grants = new(host.FirstHolders ?? new([], _ => { }, time));
+    private readonly ContainerPorts _containers = new(host);
     private readonly Dictionary<NfTable, List<HostForward>> _written = [];
 
     // The generation of the host's ruleset at the start of the last complete application; null: there was none.
@@ -46,12 +46,13 @@ internal sealed class HostTables(IngressHost host, HeldAddresses held, TimeProvi
         var (sockets, there) = (new HostSockets(netns, host.Reserved), nft.Tables().Select(info => info.Table).ToHashSet());
         foreach (var wanted in due.Where(table => there.Contains(NameOf(table))))
         {
-            var (name, builder) = (NameOf(wanted), new IngressTables(host, wanted.Inside));
+            var (name, builder) = (NameOf(wanted), new IngressTables(host, sockets, wanted.Inside));
             var free = _grants.Free(Granted(nft, name), wanted.Forwards, sockets, wanted.Network.Name, []);
             // Where an earlier daemon's table and the next one have only plain ports, nobody can gain access to anything.
             if (!_written.ContainsKey(name) && IngressTables.ReadRules(nft, name).Count == 0 && !free.Exists(one => one.IsRestricted))
                 continue;
-            var table = builder.Build(wanted.Network.Vni, SuspendChanged(nft, wanted, free, (old, next) => old.HasSameRules(next)));
+            var table = builder.Build(wanted.Network.Vni,
+                SuspendChanged(nft, sockets, wanted, free, (old, next) => old.HasSameRules(next)));
             if (held.Reconcile(nft, table, write: true))
                 _sweptWith = null;
         }
@@ -79,8 +80,8 @@ internal sealed class HostTables(IngressHost host, HeldAddresses held, TimeProvi
             var free = _grants.Free(there.Contains(name) || _written.ContainsKey(name) ? Granted(nft, name) : [], wanted.Forwards, sockets,
                 wanted.Network.Name, errors);
             if (unwritten.Contains(wanted.Network.Netns))
-                free = SuspendChanged(nft, wanted, free, (old, next) => old.HasSameService(next));
-            var table = new IngressTables(host, wanted.Inside).Build(wanted.Network.Vni, free);
+                free = SuspendChanged(nft, sockets, wanted, free, (old, next) => old.HasSameService(next));
+            var table = new IngressTables(host, sockets, wanted.Inside).Build(wanted.Network.Vni, free);
             var differs = held.Reconcile(nft, table, write);
             if (differs)
                 changes.Add(new VipChange(PublishedPorts.Name, wanted.Network.Name, "host", $"{name} written"));
@@ -99,7 +100,7 @@ internal sealed class HostTables(IngressHost host, HeldAddresses held, TimeProvi
             if (write)
                 OwnedTable.Remove(nft, table);
         }
-        _containers.Reconcile(config, netns, nft, write, changes, errors);
+        _containers.Reconcile(config, netns, nft, sockets, write, changes, errors);
         if (!write)
             return;
         foreach (var table in _written.Keys.Except(names).ToList())
@@ -122,7 +123,7 @@ internal sealed class HostTables(IngressHost host, HeldAddresses held, TimeProvi
 
     /// <summary>The wanted ports, all suspended except those that are open already.</summary>
     /// <param name="continues">Whether an open port, as it was written, may become the wanted one.</param>
-    private List<HostForward> SuspendChanged(NfTables nft, WantedTable wanted, List<HostForward> free,
+    private List<HostForward> SuspendChanged(NfTables nft, HostSockets sockets, WantedTable wanted, List<HostForward> free,
         Func<HostForward, HostForward, bool> continues)
     {
         var name = NameOf(wanted);
@@ -132,9 +133,10 @@ internal sealed class HostTables(IngressHost host, HeldAddresses held, TimeProvi
             return free.ConvertAll(next => next with { IsSuspended = !open[next.Ports].Any(old => continues(old, next)) });
         }
         // An earlier daemon's table does not name its services, so after any change only its plain ports stay open.
-        // Releases up to 0.3 wrote the same ports without the set of held addresses.
-        if (new[] { free, free.ConvertAll(next => next with { NeedsHeldAddress = false }) }
-            .Any(forwards => HeldAddresses.HasRules(nft, new IngressTables(host, wanted.Inside).Build(wanted.Network.Vni, forwards))))
+        // Releases up to 0.3 wrote the same ports without the set of held addresses, and for every link.
+        var builder = new IngressTables(host, sockets, wanted.Inside);
+        if (new[] { free, free.ConvertAll(next => next with { NeedsHeldAddress = false, IsBoundToLink = false }) }
+            .Any(forwards => HeldAddresses.HasRules(nft, builder.Build(wanted.Network.Vni, forwards))))
             return free;
         var plain = OwnedTable.Exists(nft, name) ? IngressTables.ReadSets(nft, name).ToHashSet() : [];
         return free.ConvertAll(next => next with { IsSuspended = !(IngressTables.IsInSet(next) && plain.Contains(next.Ports)) });

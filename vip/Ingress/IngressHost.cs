@@ -19,6 +19,9 @@ public sealed record IngressHost(string Owner)
     /// <summary>The addresses of those links.</summary>
     public IReadOnlyList<IPNetwork> TransitRanges { get; init; } = [];
 
+    /// <summary>Null: they are kept in memory only.</summary>
+    public FirstHolders? FirstHolders { get; init; }
+
     /// <summary>The host's table that masquerades the traffic of those links. Flows are checked whenever it has been replaced.</summary>
     public NfTable? MasqueradeTable { get; init; }
 }

@@ -13,7 +13,7 @@ namespace OverlayNet.Vip.Ingress;
 /// balancer takes them. Single ports on all addresses are in sets; anything else is one rule, however many ports it has. Pure.
 /// </summary>
 /// <param name="inside">The address at the network's end of the uplink.</param>
-internal sealed class IngressTables(IngressHost host, IPAddress inside)
+internal sealed class IngressTables(IngressHost host, HostSockets sockets, IPAddress inside)
 {
     internal const string TablePrefix = "overlaynet-publish-";
 
@@ -81,6 +81,8 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
         foreach (var service in forwards.Select(forward => forward.Publication.Service).DistinctBy(service => service.Id)
             .Where(service => service.AllowFrom.Count > 0))
             table = table.With(new NfChain(AllowChain(service)), Allowlist(service));
+        if (forwards.Any(forward => forward.IsBoundToLink))
+            table = OtherLinks.AddTo(table, host, sockets);
         foreach (var (name, hook) in new[] { ("prerouting", NfHook.PreRouting), ("output", NfHook.Output) })
         {
             table = table.With(NfChain.Base(name, "nat", hook, UnscopedPriority),
@@ -113,6 +115,8 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
         {
             if (!isLocal && forward.Publication.Service is { AllowFrom.Count: > 0 } service)
                 yield return ("allowed clients", Match(forward).Verdict(NfVerdict.Jump(AllowChain(service))));
+            if (!isLocal && forward.IsBoundToLink)
+                yield return OtherLinks.Guard(Match(forward));
             yield return (forward.Ports.ToString(),
                 forward.IsSuspended ? Match(forward).Verdict(NfVerdict.Drop) : Translate(forward));
         }

@@ -4,10 +4,10 @@ using OverlayNet.Vip.Balancers;
 namespace OverlayNet.Vip.Ingress;
 
 /// <summary>
-/// Decides who has a port of the host: whoever came first. A process that listens on a port keeps it until it ends, because taking its
-/// connections away would be worse than not publishing. A port that is published stays so. Not thread-safe.
+/// Decides who has a port of the host: whoever came first. A process that listens on a port keeps it, also across its restart, because
+/// taking its connections away would be worse than not publishing. Any other that comes later gets none. Not thread-safe.
 /// </summary>
-internal sealed class PortGrants
+internal sealed class PortGrants(FirstHolders first)
 {
     private const int MaxCachedHolders = 4096;
 
@@ -20,6 +20,7 @@ internal sealed class PortGrants
     internal List<HostForward> Free(List<PortRange> granted, IEnumerable<HostForward> wanted, HostSockets sockets, string network,
         List<VipError> errors)
     {
+        first.RemoveAbsent();
         var free = new List<HostForward>();
         foreach (var forward in wanted)
         {
@@ -27,13 +28,16 @@ internal sealed class PortGrants
             // A floating VIP's ports are its services' alone.
             foreach (var listener in forward.Publication.IsFloating ? [] : sockets.Holding(forward.Ports))
             {
-                var isOurs = granted.Exists(ours => ours.Protocol == listener.Protocol && ours.Covers(listener.Port)
-                    && (ours.On == forward.Ports.On || listener.IsIn(ours)) && !(forward.IsLoopbackPart && ours.On is null))
-                    && !(forward.IsLoopbackPart && listener.Port == DnsPort && IPAddress.IsLoopback(listener.Address));
+                var holder = HolderOf(listener);
+                var program = new FirstHolder(listener.Protocol, listener.Port, holder.Command ?? "");
+                var isOurs = WasGranted(granted, forward, listener) && !first.Contains(program);
+                var isServer = !(listener.MayBeClient && forward.Ports.Count > 1);
                 if (!isOurs)
                     held.Add(listener.Port);
-                if ((isOurs || !forward.IsLoopbackPart) && sockets.HasAddressFor(forward.Ports)
-                    && Problem(HolderOf(listener), isOurs) is { } text && !errors.Exists(error => error.Message == text))
+                if (!isOurs && isServer)
+                    first.Seen(program);
+                if ((isOurs ? isServer : !forward.IsLoopbackPart) && sockets.HasAddressFor(forward.Ports)
+                    && Problem(holder, isOurs) is var text && !errors.Exists(error => error.Message == text))
                     errors.Add(new VipError(PublishedPorts.Name, network, forward.Publication.Service.Name, "host", text));
             }
             free.AddRange(held.Count == 0 ? [forward] : forward.Without(held));
@@ -41,11 +45,15 @@ internal sealed class PortGrants
         return free;
     }
 
-    /// <summary>Docker reports no error for a port that nftables rules have taken, and its container would never be reached.</summary>
-    private static string? Problem(PortHolder holder, bool isOurs) =>
-        !isOurs ? $"{holder}, so the port is not published on this node; stop that process or publish another port"
-        : holder.IsDocker ? $"{holder}, but the service published the port first and gets its traffic; give one of them another port"
-        : null;
+    private static bool WasGranted(List<PortRange> granted, HostForward forward, Listener listener) =>
+        granted.Exists(ours => ours.Protocol == listener.Protocol && ours.Covers(listener.Port)
+            && (ours.On == forward.Ports.On || listener.IsIn(ours)) && !(forward.IsLoopbackPart && ours.On is null))
+        && !(forward.IsLoopbackPart && listener.Port == DnsPort && IPAddress.IsLoopback(listener.Address));
+
+    /// <summary>A server can bind a port that nftables rules have taken, and would never learn why nobody reaches it.</summary>
+    private static string Problem(PortHolder holder, bool isOurs) => isOurs
+        ? $"{holder}, but the service published the port first and gets its traffic; give one of them another port"
+        : $"{holder}, so the port is not published on this node; stop that process or publish another port";
 
     private PortHolder HolderOf(Listener listener)
     {

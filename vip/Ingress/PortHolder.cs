@@ -7,7 +7,7 @@ namespace OverlayNet.Vip.Ingress;
 public sealed record PortHolder(byte Protocol, ushort Port, int? Process, string? Command)
 {
     /// <summary>Docker holds the ports of <c>docker run -p</c> in a proxy, or in its daemon if the proxy is turned off.</summary>
-    internal bool IsDocker => Command is "docker-proxy" or "dockerd" or "rootlesskit";
+    private bool IsDocker => Command is "docker-proxy" or "dockerd" or "rootlesskit";
 
     public override string ToString() => $"{(Protocol == VipPort.Tcp ? "tcp" : "udp")} port {Port} is held " +
         $"by {(Process is null ? "a kernel socket or a process in another container" : $"{Command} (pid {Process})")}"

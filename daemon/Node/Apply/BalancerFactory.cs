@@ -30,6 +30,7 @@ internal static class BalancerFactory
             {
                 Reserved = NodeResolver.Reserved(options.ResolverAddresses),
                 TransitPrefix = ObjectNames.TransitPrefix + ObjectNames.ShortId(membership.NodeId),
+                FirstHolders = FirstHoldersFile.Open(options.State, time),
                 TransitRanges = Overlay.Overlay.TransitRanges,
                 MasqueradeTable = Overlay.Overlay.HostTableOf(ObjectNames.ShortId(membership.NodeId)),
             }, held, time),

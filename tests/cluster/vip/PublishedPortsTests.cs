@@ -198,7 +198,7 @@ public sealed class PublishedPortsTests : IDisposable
     }
 
     [Fact]
-    public void A_port_that_a_process_holds_stays_its_own_until_it_ends_and_is_not_taken_from_a_service_later()
+    public void A_port_belongs_to_the_server_that_had_it_first_also_after_its_restart_and_a_later_one_is_reported()
     {
         var only = _net.AddContainer("only");
         Serve(false, only);
@@ -214,14 +214,20 @@ public sealed class PublishedPortsTests : IDisposable
             using var accepted = holder.Accept();
         }
         Apply(service);
-        // Published now: who comes later does not get it, and another process of ours adopts that.
-        using (Listen(Outside(false)))
+        // Another program comes too late, also for another process of ours.
+        using (BackgroundProcess.In(_host.Name, "python3", "-uc",
+            "import signal, socket; server = socket.create_server(('', 8080)); print('listening'); signal.pause()").Says("listening"))
         {
-            Apply(service);
-            Assert.Empty(NewIngress().Apply(_net.Config(service)).Errors);
+            Assert.All([_ingress, NewIngress()], ingress => Assert.Matches("held by python3.*the service published the port first",
+                Assert.Single(ingress.Apply(_net.Config(service)).Errors).Message));
             using var connection = VipTraffic.Connect(_world, Outside(false), 8080);
             Assert.Equal("only", connection.Server);
         }
+        using var restarted = Listen(Outside(false));
+        Assert.Contains("not published", Assert.Single(_ingress.Apply(_net.Config(service)).Errors).Message, StringComparison.Ordinal);
+        using var again = VipTraffic.Socket(_world, AddressFamily.InterNetwork, SocketType.Stream);
+        again.Connect(new IPEndPoint(Outside(false), 8080));
+        Assert.True(restarted.Poll(TimeSpan.FromSeconds(5), SelectMode.SelectRead));
     }
 
     [Fact]
@@ -244,6 +250,12 @@ public sealed class PublishedPortsTests : IDisposable
         var service = Service(only.AsServer(8));
         var port = service.Ports[0] with { On = new IPNetwork(Outside(false), 32) };
         Apply(service with { Ports = [port] });
+        // Nor did those releases bind a port to its link.
+        _host.Run("sh", "-ec", """
+            table='ip overlaynet-publish-test-4713'
+            nft delete rule $table prerouting-scoped handle $(nft -a list table $table | sed -n 's/.*jump other-links.*# handle //p')
+            nft delete chain $table other-links
+            """);
         using var held = new HeldAddresses("test");
         held.Add([Outside(false)]);
         using var upgraded = new PublishedPorts(new IngressHost("test") { Netns = _host.Path }, held, TimeProvider.System);
