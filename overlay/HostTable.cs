@@ -163,6 +163,7 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
     private IEnumerable<NamedRule> Egress() =>
     [
         Rule("VXLAN would be masqueraded to a member's address", e => ToMember(e.UdpPort(config.VxlanPort)).Counter().Drop()),
+        Rule("would leave with a transit address", e => e.IsInvalid().Counter().Drop()),
         Rule("published ports, ours and Docker's", e => e.Translated().Accept()),
         Rule("networks reach each other only by published ports", e => e.MatchOutputPrefix(_transit).Drop()),
         .. config.TunnelOnly.Jumps(),

@@ -26,6 +26,7 @@ internal static class NamespaceSysctls
         // The bridge answers for the gateway, the node's own link for the node, neither for the other's.
         ("net/ipv4/conf/all/arp_ignore", "1"),
         ("net/ipv4/conf/all/arp_announce", "2"),
+        .. Inherited("all"),
         ("net/ipv4/conf/all/send_redirects", "0"),
         ("net/ipv4/conf/default/send_redirects", "0"),
         // UDP to a port that a service lacks is refused here, by default once a second for each client. icmp_msgs_per_sec still applies.
@@ -45,6 +46,17 @@ internal static class NamespaceSysctls
         ($"net/ipv6/conf/{link}/accept_ra", "0"),
         ($"net/ipv4/conf/{link}/rp_filter", "0"),
         ($"net/ipv4/conf/{link}/send_redirects", "0"),
+        // The higher one of this and 'all' applies, and 2 would ignore every request for the gateway's /32.
+        ($"net/ipv4/conf/{link}/arp_ignore", "0"),
+        .. Inherited(link),
+    ];
+
+    /// <summary>A new namespace copies the host's IPv4 settings, and these are on if either the link or 'all' has them.</summary>
+    private static (string Name, string Value)[] Inherited(string link) =>
+    [
+        // The bridge answers for the gateway, although the route to the subnet leads through the node's own link.
+        ($"net/ipv4/conf/{link}/arp_filter", "0"),
+        ($"net/ipv4/conf/{link}/proxy_arp", "0"),
     ];
 
     /// <summary>

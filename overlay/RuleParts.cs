@@ -82,6 +82,9 @@ internal static class RuleParts
     /// <summary>Packets that start a flow or belong to none.</summary>
     internal static NfExpressions NotEstablished(this NfExpressions e) => e.HasBits(NfCt.State, New | Invalid | Untracked, true);
 
+    /// <summary>Packets that conntrack cannot place, such as a FIN of a flow that it has forgotten. NAT skips them.</summary>
+    internal static NfExpressions IsInvalid(this NfExpressions e) => e.HasBits(NfCt.State, Invalid, true);
+
     internal static NfExpressions IsEstablished(this NfExpressions e) => e.HasBits(NfCt.State, Established | Related, true);
 
     /// <summary>Flows whose destination was translated (or not), as that of a published port is.</summary>

@@ -7,7 +7,7 @@ namespace OverlayNet.Kernel;
 public sealed record SysctlChange(string Owner, string Name, string Value, bool Restores);
 
 /// <summary>
-/// The sysctls of the host that OverlayNet has raised, with their earlier values. A value is restored when its owner no longer needs
+/// The sysctls of the host that OverlayNet has changed, with their earlier values. A value is restored when its owner no longer needs
 /// it, unless somebody else has changed it since. The record survives a restart of the daemon and ends with a reboot, like the values.
 /// Thread-safe; sysctls are those of the calling thread's namespace.
 /// </summary>
@@ -33,7 +33,8 @@ public sealed class HostSysctls
     public bool IsNew { get; }
 
     /// <summary>What to write so that an owner has exactly these minimum values. Settings that the kernel lacks are left out.</summary>
-    public List<SysctlChange> Plan(string owner, IReadOnlyCollection<(string Name, string Value)> minimums)
+    /// <param name="off">Switches that must be 0. They are written after the minimums.</param>
+    public List<SysctlChange> Plan(string owner, IReadOnlyCollection<(string Name, string Value)> minimums, params string[] off)
     {
         lock (_gate)
         {
@@ -41,8 +42,10 @@ public sealed class HostSysctls
             [
                 .. minimums.Where(minimum => Number(Sysctl.Read(minimum.Name)) < Number(minimum.Value))
                     .Select(minimum => new SysctlChange(owner, minimum.Name, minimum.Value, Restores: false)),
+                .. off.Where(name => Number(Sysctl.Read(name)) > 0).Select(name => new SysctlChange(owner, name, "0", Restores: false)),
                 // Lowest first: gc_thresh1 must stay below gc_thresh2 and gc_thresh3.
-                .. _entries.Where(entry => entry.Value.Owner == owner && minimums.All(minimum => minimum.Name != entry.Key))
+                .. _entries.Where(entry => entry.Value.Owner == owner && !off.Contains(entry.Key)
+                        && minimums.All(minimum => minimum.Name != entry.Key))
                     .OrderBy(entry => entry.Key, StringComparer.Ordinal)
                     .Select(entry => new SysctlChange(owner, entry.Key, entry.Value.Original, Restores: true)),
             ];
@@ -69,6 +72,13 @@ public sealed class HostSysctls
                 Sysctl.Write(change.Name, change.Value);
             }
         }
+    }
+
+    /// <summary>Whether a switch is on, or would be without OverlayNet.</summary>
+    public bool WasOn(string name)
+    {
+        lock (_gate)
+            return Number(IsUnchanged(name) ? _entries[name].Original : Sysctl.Read(name)) > 0;
     }
 
     /// <summary>Records that a sysctl is on, and that either an earlier release or somebody else turned it on.</summary>

@@ -14,4 +14,7 @@ public sealed record HostProfile(string Name)
 
     /// <summary>IPv6 disabled by sysctl.</summary>
     public static HostProfile NoIpv6 { get; } = new("no-ipv6");
+
+    /// <summary>Strict reverse path and ARP filters, and the other sysctls of hardening guides.</summary>
+    public static HostProfile Hardened { get; } = new("hardened");
 }

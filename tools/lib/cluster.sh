@@ -4,7 +4,7 @@
 #
 #   up DIR PREFIX NODES [--owner PID] [--underlay 4|6] [--profile NAME]...
 #                                                underlay, outside host and nodes; daemons are not started.
-#                                                Profiles: public-nic, default-drop, docker, no-ipv6 (host-profiles.sh)
+#                                                Profiles: public-nic, default-drop, docker, no-ipv6, hardened (host-profiles.sh)
 #   node DIR N                                   one more node, without profiles
 #   start DIR N | stop DIR N | kill DIR N        node N's daemon: start and wait for its socket, end with TERM, with KILL
 #   power-off DIR N                              kill node N's processes and remove its kernel state; its state directory stays.

@@ -2,7 +2,7 @@
 # Host profiles for 'cluster.sh up --profile NAME': what real hosts have and bare namespaces lack. Sourced by cluster.sh.
 # Each function takes the cluster's directory and a node's number, and runs before that node's daemon starts.
 
-CLUSTER_PROFILES=(public-nic default-drop docker no-ipv6)
+CLUSTER_PROFILES=(public-nic default-drop docker no-ipv6 hardened)
 
 # Checks names before anything is created.
 cluster_check_profiles() {
@@ -104,4 +104,18 @@ cluster_profile_docker() {
 # IPv6 disabled by sysctl. The boot parameter ipv6.disable=1 needs a kernel of its own.
 cluster_profile_no_ipv6() {
     ip netns exec "$(cluster_prefix "$1")n$2" sysctl -q -w net.ipv6.conf.all.disable_ipv6=1 net.ipv6.conf.default.disable_ipv6=1
+}
+
+# The network sysctls of the usual hardening guides. The links that exist have them too, as after a boot.
+cluster_profile_hardened() {
+    local link setting settings=()
+    for link in all default eth0; do
+        for setting in rp_filter=1 arp_filter=1 arp_ignore=2 arp_announce=2 accept_redirects=0 secure_redirects=0 send_redirects=0 \
+            accept_source_route=0 shared_media=0 log_martians=1; do
+            settings+=("net.ipv4.conf.$link.$setting")
+        done
+        settings+=("net.ipv6.conf.$link."{accept_ra,accept_redirects,accept_source_route}=0)
+    done
+    ip netns exec "$(cluster_prefix "$1")n$2" sysctl -q -w "${settings[@]}" net.ipv4.icmp_echo_ignore_broadcasts=1 \
+        net.ipv4.tcp_syncookies=1 net.ipv4.tcp_rfc1337=1
 }

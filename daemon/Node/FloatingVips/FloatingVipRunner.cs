@@ -234,7 +234,10 @@ internal sealed partial class FloatingVipRunner : IDisposable
         FollowMembership();
         var host = HostView.Read(socket);
         if (repair)
+        {
             RepairGates(host, snapshot);
+            Supervisor.Guard(Name, "", () => _footprint.ApplySysctls(socket));
+        }
         var isNew = !ReferenceEquals(snapshot, _planned);
         if (isNew)
             (_plans, _planned) = (IsRemoved ? [] : FloatingVipPlanner.Plan(snapshot, _nodeId, _planned, _plans), null);

@@ -15,7 +15,7 @@ namespace OverlayNet.Daemon.FloatingVips;
 internal sealed partial class VipFootprint(
     VipJournal journal, HostSysctls sysctls, HeldAddresses held, GateDispatcher dispatcher, ILogger logger)
 {
-    private const string SysctlOwner = "floating-vips", MacvlanMark = "overlaynet:vip:";
+    private const string MacvlanMark = "overlaynet:vip:";
 
     /// <summary>Whether addresses keep <see cref="VrrpInterface.VirtualProtocol"/>.</summary>
     public static bool KernelKeepsMarks { get; } = Environment.OSVersion.Version >= new Version(5, 18);
@@ -116,36 +116,15 @@ internal sealed partial class VipFootprint(
                 links.Add(new MacvlanSpec { Name = macvlan.Name, Parent = parent.Index, Mac = new MacAddress(macvlan.Mac) });
             }
             links.Set(macvlan.Name, new LinkChange { Alias = MacvlanMark + plan.Set });
-            // The kernel takes the higher one of this and 'all': 2 (loose) accepts what 1 would drop, because the return route
-            // is on the parent.
-            Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/rp_filter", "2");
-            // The virtual MAC address moves, so it must not be given out for the node's other addresses.
-            Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/arp_ignore", "1");
-            Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/promote_secondaries", "1");
-            // No addresses or routes from router advertisements, and no link-local address of its own.
-            if (Sysctl.Read($"net/ipv6/conf/{macvlan.Name}/accept_ra") is not null)
-            {
-                Sysctl.Write($"net/ipv6/conf/{macvlan.Name}/accept_ra", "0");
-                Sysctl.Write($"net/ipv6/conf/{macvlan.Name}/addr_gen_mode", "1");
-            }
         }
         ApplySysctls(socket);
     }
 
+    /// <summary>Also as a repair: udev and 'sysctl --system' rewrite the settings of links that they have not made.</summary>
     /// <param name="removed">A set that the journal still lists, but that needs nothing any more.</param>
-    private void ApplySysctls(NetlinkSocket socket, string? removed = null)
-    {
-        var links = new RouteLinks(socket).Dump();
-        // A parent would give out its own MAC address for its macvlan's addresses, in ARP replies and in its own requests.
-        var parents = links.Where(IsOurMacvlan).Select(link => link.Parent).ToHashSet();
-        var arp = links.Where(link => parents.Contains(link.Index)).SelectMany(
-            link => new[] { ($"net/ipv4/conf/{link.Name}/arp_ignore", "1"), ($"net/ipv4/conf/{link.Name}/arp_announce", "2") });
-        // Without this, removing the first address of a subnet removes the others too, even the node's own.
-        var used = journal.Entries.Where(entry => entry.Set != removed).SelectMany(entry => entry.Addresses.Keys).ToHashSet();
-        var promotion = links.Where(link => used.Contains(link.Name) && !IsOurMacvlan(link))
-            .Select(link => ($"net/ipv4/conf/{link.Name}/promote_secondaries", "1"));
-        sysctls.Plan(SysctlOwner, [.. arp, .. promotion]).ForEach(sysctls.Apply);
-    }
+    public void ApplySysctls(NetlinkSocket socket, string? removed = null) =>
+        VipSysctls.Apply(sysctls, new RouteLinks(socket).Dump(), IsOurMacvlan,
+            journal.Entries.Where(entry => entry.Set != removed).SelectMany(entry => entry.Addresses.Keys).ToHashSet());
 
     /// <summary>The ports of the addresses that an earlier process has left stay open until <see cref="RemoveStale"/>.</summary>
     public void AdoptAddresses()
