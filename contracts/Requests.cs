@@ -77,7 +77,11 @@ public sealed record AttachRequest : EndpointSpec
 /// <param name="Name">The container's name, in any spelling; null: it has only its id.</param>
 /// <param name="Aliases">In any spelling; they are converted like the name.</param>
 public sealed record RuntimeContainer(
-    string Runtime, string Network, string Id, string? Name = null, IReadOnlyList<string>? Aliases = null);
+    string Runtime, string Network, string Id, string? Name = null, IReadOnlyList<string>? Aliases = null)
+{
+    /// <summary>The runtime has checked that the published ports are free, and may hold them with sockets of its own.</summary>
+    public bool ReservesPorts { get; init; }
+}
 
 public sealed record AttachResponse
 {

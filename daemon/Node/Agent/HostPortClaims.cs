@@ -48,7 +48,8 @@ internal sealed class HostPortClaims(Func<IEnumerable<Endpoint>> endpoints, Even
         {
             foreach (var other in _pending.Concat(Attached(snapshot, request)).Where(other => other.Netns != request.Netns))
                 wanted.ForEach(ports => RefuseOverlap(ports, other.Ports, $"container '{other.Name}' on this host"));
-            wanted.ForEach(ports => RefuseHeld(ports, request.Container?.Id));
+            if (request.Container?.ReservesPorts != true)
+                wanted.ForEach(ports => RefuseHeld(ports, request.Container?.Id));
             _pending.Add(claim);
         }
         return claim;

@@ -59,6 +59,8 @@ public sealed class PortWorkload : IDisposable
 
     public Container Container { get; }
 
+    public string? CniArgs { get; init; }
+
     public string Name => Container.Name;
 
     /// <summary>One attempt from a namespace.</summary>
@@ -100,7 +102,7 @@ public sealed class PortWorkload : IDisposable
                             ["protocol"] = Protocol(ports),
                         })]),
                 },
-            }.ToJsonString(), Name, Container.NetnsPath, device);
+            }.ToJsonString(), Name, Container.NetnsPath, device, CniArgs);
             return answer.ExitCode == 0 ? null : answer.Message;
         }
         var result = NetavarkWorkload.Plugin(Container.Node.Socket, new JsonObject

@@ -60,6 +60,16 @@ public sealed class PublishedPortTests(CniCluster world) : IClassFixture<CniClus
         AssertAnswers(hidden, Ask(Host.Netns, "127.0.0.9", 8085));
         Assert.Empty(Ask(neighbour, "127.0.0.9", 8085));
 
+        // Nor does a client on another link than that of the address.
+        Shell(Host.Netns, "ip link add other up type veth peer name other1 && ip address add 192.0.3.1/32 dev other");
+        using (var elsewhere = Run("cni", "192.0.3.1:8086:80"))
+        {
+            Shell(neighbour, $"ip route add 192.0.3.1 via {Host.Address}");
+            AssertAnswers(elsewhere, Ask(hidden.Container.Netns, "192.0.3.1", 8086));
+            Assert.Empty(Ask(neighbour, "192.0.3.1", 8086));
+        }
+        Shell(Host.Netns, "ip link del other");
+
         local.Dispose();
         AssertAnswers(bound, Ask(Outside, Host.Address, 8082));
     }
@@ -95,6 +105,21 @@ public sealed class PublishedPortTests(CniCluster world) : IClassFixture<CniClus
 
         // A whole word without counters, because the hexadecimal digest in a rule's comment may contain these digits.
         bool HasRulesForTheService() => Shell(Host.Netns, "nft --stateless list ruleset | grep -w 8091 || true").Length > 0;
+    }
+
+    [Fact]
+    public void A_port_that_nerdctl_has_reserved_for_the_container_answers()
+    {
+        using var reservation = BackgroundProcess.In(Host.Netns, "python3", "-uc",
+            "import signal, socket; server = socket.create_server(('', 8094)); print('bound'); signal.pause()").Says("bound");
+        using var web = new PortWorkload("cni", world.AddContainer(Host).Container, "8094:80")
+        {
+            CniArgs = "IgnoreUnknown=1;NERDCTL_CNI_DHCP_HOSTNAME=web",
+        };
+
+        Assert.Null(web.Attach());
+
+        AssertAnswers(web, Ask(Outside, Host.Address, 8094));
     }
 
     [Fact]

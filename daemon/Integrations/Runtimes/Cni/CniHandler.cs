@@ -56,7 +56,10 @@ internal sealed class CniHandler(IRuntimeNode agent)
                 [ContainerLabel] = attachment.ContainerId,
                 [InterfaceLabel] = attachment.IfName,
             }, CniOptions.Ports(request.Config)),
-            Container = new RuntimeContainer("cni", config.Name, attachment.ContainerId, config.ContainerName, config.ContainerAliases),
+            Container = new RuntimeContainer("cni", config.Name, attachment.ContainerId, config.ContainerName, config.ContainerAliases)
+            {
+                ReservesPorts = CniArguments.Parse(request.Args).Keys.Any(key => key.StartsWith("NERDCTL_", StringComparison.Ordinal)),
+            },
         }, cancellation);
         var search = agent.Attachments.SearchListOf(attached.Network, attachment.Netns, isJoined: CniResult.IsForPodman(attachment.Netns));
         return CniResult.Write(config, attached.Endpoint, attached.Network, search, attachment.Netns, attachment.IfName, attached.Mtu);

@@ -78,7 +78,7 @@ internal sealed class DockerApi : IDisposable
 
     /// <summary>Containers that podman is stopping. Docker does not have this state, and podman 5 refuses it as a filter.</summary>
     public async Task<List<DockerContainerEntry>> StoppingContainersAsync(CancellationToken cancellation) =>
-        (await AllContainersAsync(cancellation)).FindAll(container => container.State == "stopping");
+        (await AllContainersAsync(cancellation)).FindAll(container => container.IsStopping());
 
     public Task<List<DockerContainerEntry>> AllContainersAsync(CancellationToken cancellation) =>
         GetAsync("containers/json?all=true", DockerJson.Default.ListDockerContainerEntry, cancellation);

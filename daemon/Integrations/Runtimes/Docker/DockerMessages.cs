@@ -66,6 +66,9 @@ internal sealed record DockerContainerEntry
     /// <summary>As <c>docker ps</c> shows it.</summary>
     public string? Status { get; init; }
     public Dictionary<string, string>? Labels { get; init; }
+
+    /// <summary>podman 6 lists such a container as running.</summary>
+    public bool IsStopping() => State == "stopping" || Status == "Stopping";
 }
 
 internal sealed record DockerInfo(string? ID);

@@ -76,6 +76,13 @@ public class ContainerLifecycleTests
         ContainerLifecycle.HasFinished(new() { State = new() { Status = "exited", ExitCode = code, StartedAt = Start } },
             new Dictionary<int, DateTimeOffset> { [15] = Start.AddSeconds(signalledAt) }));
 
+    [Theory]
+    [InlineData("stopping", "Stopping", true)]
+    [InlineData("running", "Stopping", true)]
+    [InlineData("running", "Up 1 minute", false)]
+    public void A_stopping_container_is_recognised_in_the_lists_of_podman_5_and_6(string state, string status, bool isStopping) =>
+        Assert.Equal(isStopping, new DockerContainerEntry { Id = "a", State = state, Status = status }.IsStopping());
+
     [Fact]
     public void A_signal_to_the_previous_run_does_not_count() => Assert.Equal(RuntimeState.Running, AfterSignal(15, new(), -1, 1));
 
