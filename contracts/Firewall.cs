@@ -7,6 +7,12 @@ public sealed record FirewallReport
 {
     /// <summary>The link that all other nodes are reached by; null: not known, or there are several.</summary>
     public string? ClusterInterface { get; init; }
+
+    /// <summary>The subnet of this node's cluster address; null: not known.</summary>
+    public string? ClusterSubnet { get; init; }
+
+    /// <summary>The addresses of all nodes; null: this host has not joined a cluster.</summary>
+    public IReadOnlyList<string>? Members { get; init; }
     public IReadOnlyList<FirewallPort> Ports { get; init; } = [];
 
     /// <summary>Where containers on the host's own bridges send DNS queries.</summary>

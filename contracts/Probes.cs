@@ -102,7 +102,7 @@ public sealed record ProbeCause(string Text, string Remedy)
     /// <summary>The rule stops whatever no other rule has accepted.</summary>
     public bool IsCatchAll { get; init; }
 
-    /// <summary>The firewall accepts the same traffic from other clients or, for egress, to other destinations.</summary>
+    /// <summary>The rule is probably meant: the firewall accepts other clients or destinations, or has it among its deny rules.</summary>
     public bool IsAllowlist { get; init; }
 }
 

@@ -61,6 +61,7 @@ public static class DoctorChecks
     public static readonly DoctorCheck FdbWrongVtep = Error("fdb.wrong-vtep", isRepairedByResync: true);
     public static readonly DoctorCheck FirewallApi = Error("firewall.api");
     public static readonly DoctorCheck FirewallDns = Error("firewall.dns");
+    public static readonly DoctorCheck FirewallDockerUser = Warning("firewall.docker-user");
     public static readonly DoctorCheck FirewallEtcd = Error("firewall.etcd");
     public static readonly DoctorCheck FirewallForward = Error("firewall.forward");
     public static readonly DoctorCheck FirewallPublished = Error("firewall.published");

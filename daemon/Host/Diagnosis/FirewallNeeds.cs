@@ -14,6 +14,8 @@ internal static class FirewallNeeds
     public static FirewallReport Of(DaemonOptions options, IPAddress? address, Snapshot? snapshot, bool isWitness) => new()
     {
         ClusterInterface = address is null ? null : OnlyLink(address, snapshot?.Nodes.Values ?? []),
+        ClusterSubnet = address is null ? null : SubnetOf(address),
+        Members = snapshot?.Nodes.Values.OrderBy(node => node.Name, StringComparer.Ordinal).Select(node => $"{node.Address}").ToList(),
         Ports = isWitness ? [ApiPort(options, snapshot), .. EtcdPorts(options)] :
         [
             new("udp", options.VxlanPort, "VXLAN", ClusterOnly: true),
@@ -32,6 +34,14 @@ internal static class FirewallNeeds
     private static FirewallPort[] EtcdPorts(DaemonOptions options) => options.Store.Count > 0
         ? []
         : [new("tcp", options.EtcdClientPort, "etcd", ClusterOnly: true), new("tcp", options.EtcdPeerPort, "etcd", ClusterOnly: true)];
+
+    private static string? SubnetOf(IPAddress address)
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+        return new RouteAddresses(socket).Dump().Find(entry => entry.Address.Equals(address)) is { } own
+            ? Kernel.NetworkPrefix.Containing(address, own.PrefixLength).ToString()
+            : null;
+    }
 
     private static string? OnlyLink(IPAddress address, IEnumerable<Node> nodes)
     {

@@ -40,6 +40,8 @@ public sealed class FirewallFrontendTests : IDisposable
         ApplyRemedy();
         AssertWorks("app");
 
+        AssertConnectionsSurvive("ufw reload");
+        Sh("overlaynet firewall show --format ufw --from members | sh -e");
         foreach (var change in new[] { "ufw reload", "ufw disable; ufw --force enable", "ufw route deny to 198.51.100.1" })
         {
             Sh(change);
@@ -60,8 +62,9 @@ public sealed class FirewallFrontendTests : IDisposable
         Sh("rm /usr/lib/firewalld/*/overlaynet*.xml; firewall-cmd --reload");
 
         ApplyRemedy();
-        ApplyRemedy("overlaynet firewall show --format firewalld | sh -e");
+        ApplyRemedy("overlaynet firewall show --format firewalld --from subnet | sh -e");
         AssertWorks("app");
+        AssertConnectionsSurvive("firewall-cmd --reload");
         Sh("systemctl restart firewalld");
         AddNetwork("next", 11);
         AssertWorks("next");
@@ -122,6 +125,22 @@ public sealed class FirewallFrontendTests : IDisposable
             () => Egress(network) && Published() && _client!.Exec("curl", "-sf", "-m", "2", "http://web/").Code == 0,
             seen: () => _machine.Run("overlaynet", "doctor").Output);
         Assert.Empty(Findings());
+    }
+
+    private void AssertConnectionsSurvive(string reload)
+    {
+        var program = Tree.Library("steady_client.py");
+        SteadyClient[] clients =
+        [
+            new(BackgroundProcess.In(_cluster.Outside, program, $"http://{Address}:8080/").Says("running")),
+            new(BackgroundProcess.InHost("nsenter", $"--net=/proc/{_machine.Leader}/root/run/netns/app", program, "http://192.0.2.254/")
+                .Says("running")),
+        ];
+
+        Sh(reload);
+        AssertWorks("app");
+
+        Assert.All(Array.ConvertAll(clients, client => client.Finish()), result => Assert.Null(result.HeldError));
     }
 
     private bool Egress(string network) => Gets(network, "192.0.2.254") && Gets(network, "[2001:db8:2::fe]");

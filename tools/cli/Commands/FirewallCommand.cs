@@ -24,9 +24,15 @@ internal static class FirewallCommand
             Description = $"Print rules for this firewall: {Formats}. Default: a table of the ports.",
             HelpName = "FIREWALL",
         };
+        var from = new Option<string[]>("--from")
+        {
+            Description = $"With --format, open the cluster's ports only to these sources: {ClusterSources.Syntax}. " +
+                "Default: any source. Repeatable.",
+            HelpName = "SOURCE",
+        };
         var command = new CliCommand("show",
             "Print the ports or rules that the host's firewall must allow. Does not change the firewall.", "firewall show",
-            "firewall show --format nft", "firewall show --format ufw | sh") { format };
+            "firewall show --format nft --from subnet", "firewall show --format ufw --from members | sh") { format, from };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var (chosen, output) = (parsed.GetValue(format), parsed.InvocationConfiguration.Output);
@@ -35,8 +41,15 @@ internal static class FirewallCommand
             if (chosen is not null && shell.WantsJson(parsed))
                 throw new CommandFailure(ExitCodes.BadInput,
                     $"--format '{chosen}' and --json cannot be used together", "use only one of the two options");
+            if (chosen is null && parsed.GetValue(from) is [var first, ..])
+                throw new CommandFailure(ExitCodes.BadInput, $"--from '{first}': this option applies only to rules",
+                    $"add --format with {Formats}");
             var body = await api.SendAsync(DaemonApi.Firewall, cancellation);
             var needs = ApiClient.Parse(body, FirewallJson.Default.FirewallReport);
+            var sources = ClusterSources.Parse(parsed.GetValue(from) ?? [], needs);
+            if (chosen is not null && sources.Count == 0)
+                parsed.InvocationConfiguration.Error.WriteLine("warning: these rules open the cluster's ports to everybody on " +
+                    $"{needs.ClusterInterface ?? "every interface"}; limit them with '--from subnet' or '--from members'");
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(output, body);
             else if (chosen is null)
@@ -44,9 +57,9 @@ internal static class FirewallCommand
             else
                 output.WriteLine(string.Join('\n', chosen switch
                 {
-                    "nft" => NeededRules.Nft(needs, await ReadRulesetAsync(api, cancellation)),
-                    "ufw" => NeededRules.Ufw(needs),
-                    _ => NeededRules.Firewalld(needs),
+                    "nft" => NeededRules.Nft(needs, sources, await ReadRulesetAsync(api, cancellation)),
+                    "ufw" => NeededRules.Ufw(needs, sources),
+                    _ => NeededRules.Firewalld(needs, sources),
                 }));
         });
         return command;

@@ -19,7 +19,7 @@ internal static class FirewallChecks
         Func<IEnumerable<Diagnosed>>[] parts =
         [
             () => ApiChecks.Run(input, self), () => VrrpFirewall.Run(input, rules, self), () => TunnelFirewall.Predict(input, rules, self),
-            () => EtcdChecks.Run(input, self),
+            () => EtcdChecks.Run(input, self), () => DockerUserChecks.Run(input),
         ];
         return SideBySide.Run(parts, part => part().ToList()).SelectMany(found => found);
     }

@@ -15,6 +15,10 @@ internal sealed record Refusal(string Family, string Table, string Chain, long? 
     /// <summary>It is not aimed at this packet: it stops whatever no rule has accepted.</summary>
     public bool IsCatchAll { get; init; }
 
+    /// <summary>It is in a chain that exists for the operator's own restrictions of containers' traffic.</summary>
+    public bool IsDeliberate => !IsCatchAll && (Chain is DockerUserRules.Chain or "ufw-user-forward" or "ufw6-user-forward"
+        || Chain.StartsWith("ufw-docker", StringComparison.Ordinal));
+
     /// <summary>ufw or firewalld, if the rule is theirs.</summary>
     public string? Frontend { get; init; }
 

@@ -57,11 +57,18 @@ internal static class RulesetWalk
             ? refusal with { IsPredicted = true }
             : null;
 
+    /// <summary>The index of the rule of one chain that stops the packet, itself or by a jump; null: none surely does.</summary>
+    public static int? StopsAt(Ruleset ruleset, FilteredPacket packet, Ruleset.Chain chain) =>
+        new Walk(ruleset, packet) is var walk && walk.Pass(chain, 0) == Outcome.Stopped ? chain.Rules.IndexOf(walk.TopRule!) : null;
+
     private sealed class Walk(Ruleset ruleset, FilteredPacket packet)
     {
         private readonly PacketMatcher _matcher = new(ruleset, packet);
 
         public Refusal? Refusal { get; private set; }
+
+        /// <summary>The rule of the first chain that the walk is at.</summary>
+        public Ruleset.Rule? TopRule { get; private set; }
 
         /// <summary>Some rule may have accepted it.</summary>
         public bool Unsure { get; private set; }
@@ -71,6 +78,7 @@ internal static class RulesetWalk
             var mayHavePassed = false;
             foreach (var rule in chain.Rules)
             {
+                TopRule = depth == 0 ? rule : TopRule;
                 bool? matches = true;
                 foreach (var expression in rule.Expressions.EnumerateArray())
                 {

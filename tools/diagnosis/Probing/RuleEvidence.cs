@@ -94,7 +94,8 @@ internal sealed partial class RuleEvidence(ProbeNamespace place, NetworkNamespac
         {
             IsRule = true,
             IsCatchAll = rule.IsCatchAll,
-            IsAllowlist = (step.Packet.Flow.IsIcmp && IcmpMatch().IsMatch(rule.Text)) || (!isReply && IsAllowlist(rule, step, first)),
+            IsAllowlist = (step.Packet.Flow.IsIcmp && IcmpMatch().IsMatch(rule.Text))
+                || (!isReply && (rule.IsDeliberate || IsAllowlist(rule, step, first))),
         };
     }
 
