@@ -114,7 +114,7 @@ cluster_profile_hardened() {
             accept_source_route=0 shared_media=0 log_martians=1; do
             settings+=("net.ipv4.conf.$link.$setting")
         done
-        settings+=("net.ipv6.conf.$link."{accept_ra,accept_redirects,accept_source_route}=0)
+        settings+=("net.ipv6.conf.$link."{accept_ra,accept_redirects,accept_source_route}"=0")
     done
     ip netns exec "$(cluster_prefix "$1")n$2" sysctl -q -w "${settings[@]}" net.ipv4.icmp_echo_ignore_broadcasts=1 \
         net.ipv4.tcp_syncookies=1 net.ipv4.tcp_rfc1337=1
