@@ -85,6 +85,9 @@ public sealed class ReachabilityTests
 
         node.Cli("leave", "--force");
         AssertSame(before, reach.Arrived(probes));
+        // The printed rules are the operator's to remove.
+        if (dropsByDefault)
+            Sh(node.Netns, "nft delete table inet keep_nat");
         Assert.Equal(settings.Split('\n'), Settings(node.Netns).Split('\n').Where(line => !line.Contains("\"OverlayNet: ")));
     }
 

@@ -10,7 +10,7 @@ namespace OverlayNet.Tools.Diagnosis.Firewall;
 internal static class NeededRules
 {
     private const string Zone = "overlaynet", Policy = "overlaynet-egress";
-    private const string NatTable = "inet overlaynet-reload";
+    private const string NatTable = "inet keep_nat";
     private const string Discovery = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }";
 
     /// <summary>A file for <c>nft -f</c> or <c>include</c>, which adds to the chains that drop by default.</summary>
@@ -39,7 +39,7 @@ internal static class NeededRules
         $"add table {NatTable}",
         $"add chain {NatTable} keep {{ type nat hook postrouting priority 200; }}",
         $"flush chain {NatTable} keep",
-        $"add rule {NatTable} keep ct state new accept",
+        $"add rule {NatTable} keep ct state new accept comment \"OverlayNet: open connections\"",
     ];
 
     /// <summary>Shell commands.</summary>
