@@ -158,6 +158,8 @@ class Model:
     stopped_nodes: set[int] = field(default_factory=set)
     # Endpoints whose removal no command has waited for. Their names and addresses count as taken until the next check.
     departing: list[Endpoint] = field(default_factory=list)
+    # The node of the last container with a fixed address, by subnet and host. The address may still be reserved for that node.
+    reserved_for: dict[tuple[int, int], int] = field(default_factory=dict)
     # Whether the last step was a check.
     settled: bool = True
     # Nodes that have a disk snapshot to return to.
@@ -212,6 +214,9 @@ class Model:
                    key=vip.priorities.get, default=None)
 
     def host_is_free(self, network, host):
+        # Only a running daemon releases a reserved address.
+        if self.reserved_for.get((network.subnet, host)) in self.stopped_nodes:
+            return False
         owners = [*self.endpoints.values(), *self.departing, *self.services.values()]
         return host is None or not any(o.network is network and o.fixed_host == host for o in owners)
 

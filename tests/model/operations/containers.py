@@ -40,6 +40,8 @@ class Attach(Operation):
         endpoint = Endpoint(model.containers[container], model.networks[network], set(services), weight, alias, host)
         if own_mac:
             endpoint.mac = f'0a:00:00:00:{model.containers_created // 256 % 256:02x}:{model.containers_created % 256:02x}'
+        if host is not None:
+            model.reserved_for[endpoint.network.subnet, host] = endpoint.container.node
         model.endpoints[container, network] = endpoint
         return endpoint
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from ..catalog import CHECKS, LIFECYCLE, OPERATIONS
 from ..generator import advance, generate, runnable, with_cleanup
-from ..sequence import CHECK, Recording
-from ..state import Model
+from ..sequence import CHECK, Recording, Step
+from ..state import Model, Network
 
 
 def steps_of(seed, count=300, operations=tuple(OPERATIONS)):
@@ -46,6 +46,17 @@ class GeneratorTests(unittest.TestCase):
         for step in steps:
             advance(model, step)
         self.assertEqual(({}, {}, {}, CHECK), (model.networks, model.services, model.endpoints, steps[-1]))
+
+    def test_an_address_that_may_be_reserved_for_a_stopped_node_is_not_requested(self):
+        model = Model(networks={'na': Network('na', 1, (4,), internal=False)})
+        network = model.networks['na']
+        advance(model, Step('attach-reused-address', {
+            'container': 'c1', 'node': 3, 'network': 'na', 'services': [], 'weight': 1, 'alias': None, 'host': 201, 'own_mac': False}))
+        advance(model, Step('detach', {'container': 'c1', 'network': 'na'}))
+        advance(model, Step('daemon-outage', {'node': 2, 'how': 'kill'}))
+        self.assertTrue(model.host_is_free(network, 201))
+        advance(model, Step('daemon-outage', {'node': 3, 'how': 'kill'}))
+        self.assertEqual((True, False), (model.host_is_free(network, 200), model.host_is_free(network, 201)))
 
     def test_a_recording_is_read_back_unchanged(self):
         recording = Recording('vips', ['vips'], ['docker'], steps_of(4))
