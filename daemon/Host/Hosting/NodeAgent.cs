@@ -99,9 +99,9 @@ internal sealed class NodeAgent : IAsyncDisposable
         Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, () => Composer!.Compose(), time, loggers.CreateLogger<Heartbeat>());
         var contact = new ManagerContact(
             () => Heartbeat.Acknowledged, () => Heartbeat.Trouble is not null, options.HeartbeatInterval, time);
-        var handshakes = new TunnelHandshakes(
-            () => TunnelDevices.Read(ObjectNames.TunnelNetns(id)).Values.SelectMany(device => device.Peers), time);
-        var remotes = new RemoteReadiness(registry, follower, contact, handshakes, loggers.CreateLogger<RemoteReadiness>());
+        var tunnels = new TunnelReadiness(() => TunnelDevices.Read(ObjectNames.TunnelNetns(id)).Values.SelectMany(device => device.Peers),
+            new TunnelEcho(ObjectNames.TunnelNetns(id), time).AnsweringAsync, time);
+        var remotes = new RemoteReadiness(registry, follower, contact, tunnels, loggers.CreateLogger<RemoteReadiness>());
         _committer = new JournalCommitter(id, Journal, registry, follower, contact, remotes, tell, time,
             loggers.CreateLogger<JournalCommitter>());
         Reserve = new AddressReserve(id, options.State, Journal, registry, follower, contact, time);

@@ -9,7 +9,7 @@ namespace OverlayNet.Daemon.Agent;
 /// <summary>Holds back a container's start until the other nodes of its network can send to it, so that its first packet is
 /// answered.</summary>
 internal sealed partial class RemoteReadiness(RegistryClient registry, SnapshotFollower follower, ManagerContact contact,
-    TunnelHandshakes handshakes, ILogger<RemoteReadiness> logger)
+    TunnelReadiness tunnels, ILogger<RemoteReadiness> logger)
 {
     // A manager gives up on slow nodes after 5 s. This bounds the wait for a manager that does not answer.
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(6);
@@ -29,8 +29,8 @@ internal sealed partial class RemoteReadiness(RegistryClient registry, SnapshotF
                 NetworksApi.Propagation.For(endpoint.NetworkId).With(("revision", Names.Text(revision))), timeout.Token);
             if (report.Behind.Count > 0)
                 Log.Behind(logger, endpoint.Name, string.Join(", ", report.Behind));
-            if (await handshakes.WaitAsync(snapshot, endpoint, report.Behind) is [_, ..] silent)
-                Log.NoHandshake(logger, endpoint.Name, string.Join(", ", silent));
+            if (await tunnels.WaitAsync(snapshot, endpoint, report.Behind) is [_, ..] silent)
+                Log.NoTunnel(logger, endpoint.Name, string.Join(", ", silent));
         }
         catch (Exception e) when (e is RegistryException or OperationCanceledException or IOException)
         {
@@ -51,7 +51,7 @@ internal sealed partial class RemoteReadiness(RegistryClient registry, SnapshotF
         public static partial void Unknown(ILogger logger, string name, string reason);
 
         [LoggerMessage(3, LogLevel.Warning,
-            "endpoint {Name}: starting without a WireGuard handshake with {Nodes}; run 'overlaynet doctor'")]
-        public static partial void NoHandshake(ILogger logger, string name, string nodes);
+            "endpoint {Name}: starting without a working WireGuard tunnel to {Nodes}; run 'overlaynet doctor'")]
+        public static partial void NoTunnel(ILogger logger, string name, string nodes);
     }
 }

@@ -15,6 +15,27 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
         seed => output.WriteLine(TunnelFaults.Run(50, seed)));
 
     [Fact]
+    public void A_new_container_waits_for_a_tunnel_that_has_a_handshake_but_carries_nothing()
+    {
+        using var world = new EncryptedCluster(2);
+        // Drops everything until the third echo request.
+        Commands.AsRootIn(EncryptedCluster.TunnelOf(world.Cluster.Nodes[1]), "nft", """
+            table inet stall {
+                set open { typeof meta nfproto; flags dynamic; }
+                chain input {
+                    type filter hook input priority -10; policy drop;
+                    meta nfproto @open accept
+                    icmpv6 type echo-request numgen inc mod 3 == 2 add @open { meta nfproto } accept
+                }
+            }
+            """).Succeeded();
+
+        var late = world.Cluster.Attach("late", world.Manager, "app");
+
+        late.Exec("ping", "-c", "1", "-W", "5", world.Server.Address!).Succeeded();
+    }
+
+    [Fact]
     public void Both_families_pass_an_IPv6_underlay_and_diagnosis_knows_the_tunnel()
     {
         using var world = new EncryptedCluster(2, underlayFamily: 6);

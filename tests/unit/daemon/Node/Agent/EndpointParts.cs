@@ -15,7 +15,8 @@ internal sealed class EndpointParts
             () => hasHeartbeats() ? time.GetTimestamp() : 0, () => !hasHeartbeats(), TimeSpan.FromSeconds(1), time);
         Journal = new EndpointJournal(new JournalFiles(state, time), follower, time);
         Journal.Resume();
-        var remotes = new RemoteReadiness(client, follower, contact, new(() => [], time), NullLogger<RemoteReadiness>.Instance);
+        var remotes = new RemoteReadiness(client, follower, contact, new(() => [], _ => throw new NotSupportedException(), time),
+            NullLogger<RemoteReadiness>.Instance);
         Committer = new(nodeId, Journal, client, follower, contact, remotes,
             (_, _, _, _, _) => { }, time, NullLogger<JournalCommitter>.Instance);
         Reserve = new(nodeId, state, Journal, client, follower, contact, time);
