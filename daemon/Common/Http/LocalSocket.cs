@@ -8,9 +8,12 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Http;
 
-/// <summary>Marks connections that came in through the API's unix socket.</summary>
+/// <summary>Marks connections that came in through a unix socket.</summary>
 internal sealed class LocalCallerFeature(PeerCredentials peer)
 {
+    /// <summary>0: the caller is outside the daemon's PID namespace.</summary>
+    public int Pid => peer.Pid;
+
     /// <inheritdoc cref="LocalUser"/>
     public string User() => LocalUser.Of(peer);
 }

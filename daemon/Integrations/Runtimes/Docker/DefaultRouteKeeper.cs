@@ -14,7 +14,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// route unasked.
 /// </summary>
 internal sealed partial class DefaultRouteKeeper(
-    DockerEndpoints endpoints, ContainerConnections connections, NetworkBindings bindings, ILogger logger)
+    DockerEndpoints endpoints, ContainerConnections connections, NetworkBindings bindings, SandboxPins pins, ILogger logger)
 {
     public void OnEvent(DockerEvent entry, CancellationToken stop)
     {
@@ -35,7 +35,7 @@ internal sealed partial class DefaultRouteKeeper(
             var networks = (container?.Networks ?? []).Select(entry => Describe(entry.Key, entry.Value)).ToList();
             if (networks.Count > 1 && container?.SandboxKey is { Length: > 0 } sandbox)
             {
-                DefaultRouteSwitch.Move(sandbox, [.. networks.SelectMany(network => network.Gateways)], (own, displaced) =>
+                DefaultRouteSwitch.Move(pins.PathOf(sandbox), [.. networks.SelectMany(network => network.Gateways)], (own, displaced) =>
                 {
                     var marked = networks.ConvertAll(network => network with { WasDisplaced = network.Gateways.Any(displaced.Contains) });
                     return Gateways(marked, marked.Find(network => network.Id == networkId), own);

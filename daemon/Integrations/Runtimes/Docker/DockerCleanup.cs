@@ -19,6 +19,7 @@ internal static class DockerCleanup
     {
         if (options.DockerPluginSocket is not { } plugin)
             return earlier;
+        new SandboxPins(plugin).Keep([]);
         var bindings = new NetworkBindings(options.State, time);
         using var docker = new DockerApi(options.DockerSocket);
         if (!docker.Exists && bindings.All.Count == 0)

@@ -5,7 +5,7 @@ using OverlayNet.Daemon.Registry;
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
 /// <summary>Matches Docker's containers to endpoints by the ids of Docker's endpoints, or else by the container's id.</summary>
-internal sealed class DockerContainerEndpoints(DockerEndpoints endpoints, LocalEndpoints local) : IRuntimeEndpoints
+internal sealed class DockerContainerEndpoints(DockerEndpoints endpoints, LocalEndpoints local, SandboxPins pins) : IRuntimeEndpoints
 {
     /// <summary>Until an endpoint has its namespace, only the network driver writes its labels.</summary>
     public IEnumerable<Endpoint> All => endpoints.All.Where(endpoint => endpoint.Netns.Length > 0).Concat(Attached);
@@ -26,4 +26,16 @@ internal sealed class DockerContainerEndpoints(DockerEndpoints endpoints, LocalE
             .Select(endpoint => new ContainerEndpoint(endpoint, null) { FollowsStateOnly = true }));
 
     public Task UpdateAsync(Endpoint endpoint, EndpointUpdateRequest change) => endpoints.UpdateAsync(endpoint, change);
+
+    /// <summary>Pins a namespace that did not exist yet when its container joined, if necessary, and gives its endpoints the path.</summary>
+    public async Task FollowNamespaceAsync(DockerContainer container)
+    {
+        if (container is not { State.Running: true, NetworkSettings.SandboxKey: ['/', ..] })
+            return;
+        foreach (var endpoint in Of(container).Select(one => one.Endpoint).Where(RuntimeLabels.IsConfiguredByRuntime))
+        {
+            if (pins.Expose(container) is var path && path != endpoint.Netns)
+                await UpdateAsync(endpoint, new EndpointUpdateRequest { Netns = path });
+        }
+    }
 }

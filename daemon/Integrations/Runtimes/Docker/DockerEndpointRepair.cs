@@ -7,8 +7,8 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 
 /// <summary>Registers endpoints that Docker has and the registry has lost, and removes those that Docker no longer has.</summary>
 internal sealed partial class DockerEndpointRepair(
-    IRuntimeNode agent, DockerEndpoints endpoints, NetworkBindings bindings, ContainerFollower containers, TimeProvider time,
-    ILogger logger)
+    IRuntimeNode agent, DockerEndpoints endpoints, NetworkBindings bindings, SandboxPins pins, ContainerFollower containers,
+    TimeProvider time, ILogger logger)
 {
     /// <summary>How long Docker must lack an endpoint before it is removed: the driver hears of it before the API lists it.</summary>
     private static readonly TimeSpan RemovalDelay = TimeSpan.FromSeconds(20);
@@ -47,11 +47,12 @@ internal sealed partial class DockerEndpointRepair(
         // A container that could not be inspected may have any of the endpoints.
         if (complete)
             await RemoveMissingAsync(docker, live, cancellation);
+        pins.Keep(endpoints.All.Select(endpoint => endpoint.Netns));
     }
 
     /// <summary>The second inspection rules out a container that has ended since the first.</summary>
-    private static async Task<bool> IsNamespaceHiddenAsync(DockerApi docker, DockerContainer container, CancellationToken cancellation) =>
-        container.NetworkSettings!.SandboxKey is ['/', ..] sandbox && !NetworkNamespace.Exists(sandbox)
+    private async Task<bool> IsNamespaceHiddenAsync(DockerApi docker, DockerContainer container, CancellationToken cancellation) =>
+        container.NetworkSettings!.SandboxKey is ['/', ..] sandbox && !NetworkNamespace.Exists(pins.Expose(container))
         && await docker.ContainerAsync(container.Id, cancellation) is { State.Running: true } again
         && again.NetworkSettings?.SandboxKey == sandbox;
 
@@ -83,7 +84,7 @@ internal sealed partial class DockerEndpointRepair(
                     network, address, IPAddress.TryParse(docker.GlobalIPv6Address, out var address6) ? address6 : null);
             var (endpoint, _) = await endpoints.UpdateAsync(lease, new EndpointUpdateRequest
             {
-                Netns = sandbox,
+                Netns = pins.PathOf(sandbox),
                 State = EndpointState.Healthy,
                 Labels = new() { [RuntimeLabels.DockerEndpoint] = docker.EndpointID },
             });

@@ -39,22 +39,26 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     private volatile string _version = "";
 
     public DockerFollower(IRuntimeNode agent, DockerEndpoints endpoints, DockerApi docker, NetworkMirror mirror, NetworkBindings bindings,
-        DefaultRouteKeeper routes, DockerClaims claims, TimeProvider time, ILogger logger)
+        SandboxPins pins, DefaultRouteKeeper routes, DockerClaims claims, TimeProvider time, ILogger logger)
     {
         (_agent, _mirror, _routes, _claims, _time, _logger) = (agent, mirror, routes, claims, time, logger);
         _loops = new LoopGroup(time);
         _connection = new RuntimeConnection(Name, docker, Replay, time, logger);
-        var matched = new DockerContainerEndpoints(endpoints, agent.Endpoints);
+        var matched = new DockerContainerEndpoints(endpoints, agent.Endpoints, pins);
         _containers = new ContainerFollower(Name, agent, matched, _connection, time, logger, _loops.Stopping)
         {
             Refreshed = PublishNeighbours,
             KnowsSignals = true,
-            Inspect = async (id, stop) => await docker.ContainerAsync(id, stop) is { } container
-                ? container with { UsesHostServers = DockerResolvConf.UsesHostServers(container.ResolvConfPath) }
-                : null,
+            Inspect = async (id, stop) =>
+            {
+                if (await docker.ContainerAsync(id, stop) is not { } container)
+                    return null;
+                await matched.FollowNamespaceAsync(container);
+                return container with { UsesHostServers = DockerResolvConf.UsesHostServers(container.ResolvConfPath) };
+            },
         };
         _bindings = bindings;
-        _repair = new DockerEndpointRepair(agent, endpoints, bindings, _containers, time, logger);
+        _repair = new DockerEndpointRepair(agent, endpoints, bindings, pins, _containers, time, logger);
     }
 
     /// <summary>What could not be done for single containers.</summary>

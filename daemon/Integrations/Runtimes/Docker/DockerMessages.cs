@@ -140,6 +140,7 @@ internal sealed record DockerContainerState
     /// <summary>It has exited, and waits for its restart policy to start it again. It counts as running meanwhile.</summary>
     public bool Restarting { get; init; }
     public int ExitCode { get; init; }
+    public int Pid { get; init; }
     public DateTimeOffset StartedAt { get; init; }
     public DockerHealth? Health { get; init; }
 }

@@ -36,10 +36,11 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         // Docker finds a driver by the name of its socket's file.
         _mirror = new NetworkMirror(agent, _api, connections, bindings, Users,
             new SwarmLeaveRecovery(options.State, connections, time, logger), Path.GetFileNameWithoutExtension(_pluginSocket), logger);
-        Driver = new NetworkDriver(agent, _endpoints, Ipam, bindings, _mirror, new GatewayChoice(_api, connections),
+        var pins = new SandboxPins(_pluginSocket);
+        Driver = new NetworkDriver(agent, _endpoints, Ipam, bindings, _mirror, new GatewayChoice(_api, connections), pins,
             options.ResolverAddresses, logger);
-        _follower = new DockerFollower(agent, _endpoints, _api, _mirror, bindings,
-            new DefaultRouteKeeper(_endpoints, connections, bindings, logger), new DockerClaims(agent, connections, bindings), time,
+        _follower = new DockerFollower(agent, _endpoints, _api, _mirror, bindings, pins,
+            new DefaultRouteKeeper(_endpoints, connections, bindings, pins, logger), new DockerClaims(agent, connections, bindings), time,
             logger);
     }
 

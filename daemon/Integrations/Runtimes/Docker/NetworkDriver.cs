@@ -14,7 +14,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// </summary>
 internal sealed partial class NetworkDriver(
     IRuntimeNode agent, DockerEndpoints endpoints, IpamDriver ipam, NetworkBindings bindings, NetworkMirror mirror,
-    GatewayChoice gateways, IReadOnlyList<IPAddress> resolvers, ILogger logger)
+    GatewayChoice gateways, SandboxPins pins, IReadOnlyList<IPAddress> resolvers, ILogger logger)
 {
     /// <summary>Label of an endpoint whose container has the routes to the resolver by it.</summary>
     private const string ResolverRouteLabel = "overlaynet.docker.resolver";
@@ -95,7 +95,8 @@ internal sealed partial class NetworkDriver(
         return new CreateEndpointResponse(new EndpointInterface { MacAddress = given.MacAddress.Length > 0 ? "" : endpoint.Mac });
     }
 
-    public async Task<JoinEndpointResponse> JoinAsync(JoinEndpointRequest request)
+    /// <param name="dockerd">The caller's pid.</param>
+    public async Task<JoinEndpointResponse> JoinAsync(JoinEndpointRequest request, int dockerd)
     {
         var network = HostIPv6.Usable(Network(request.NetworkID));
         var endpoint = endpoints.Find(request.EndpointID)
@@ -105,22 +106,23 @@ internal sealed partial class NetworkDriver(
             throw Refuse.Invalid("sandbox-relative", "sandbox", request.SandboxKey,
                 "the container's network namespace path is not absolute",
                 "start dockerd with an absolute --exec-root");
+        var sandbox = pins.Expose(request.SandboxKey, dockerd);
         // Docker can add the route only once, and a later network must not take it over. ContainerRoutes adds one for every network.
         var hasResolver = endpoint.Labels.ContainsKey(ResolverRouteLabel)
-            || !endpoints.All.Any(other => other.Id != endpoint.Id && other.Netns == request.SandboxKey);
+            || !endpoints.All.Any(other => other.Id != endpoint.Id && pins.PathOf(other.Netns) == sandbox);
         // Docker publishes ports only through a bridge, and adds docker_gwbridge if no network offers a gateway.
         var needsBridge = !network.Internal && Publishes(request.Options);
-        var offersGateway = !network.Internal && !needsBridge && !await gateways.KeepsDefaultRouteAsync(request.SandboxKey);
+        var offersGateway = !network.Internal && !needsBridge && !await gateways.KeepsDefaultRouteAsync(sandbox);
         (endpoint, var revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest
         {
-            Netns = request.SandboxKey,
+            Netns = sandbox,
             State = EndpointState.Starting,
             Labels = hasResolver ? new(endpoint.Labels) { [ResolverRouteLabel] = "yes" } : null,
         });
         await agent.Endpoints.ConnectAsync(endpoint, revision);
         // Docker numbers the interfaces of each prefix by its own count, and fails if 'overlaynet attach' has taken the next name.
         var isAlsoAttached = agent.Endpoints.All.Any(other => !RuntimeLabels.IsConfiguredByRuntime(other)
-            && NamespaceIdentity.IsNeeded(other.Netns) && NamespaceKey.AreSame(other.Netns, request.SandboxKey));
+            && NamespaceIdentity.IsNeeded(other.Netns) && NamespaceKey.AreSame(other.Netns, sandbox));
         return new JoinEndpointResponse(
             new InterfaceName(ObjectNames.HandOver(endpoint), isAlsoAttached ? "net" : "eth"),
             offersGateway ? network.Gateway4?.ToString() ?? "" : "",

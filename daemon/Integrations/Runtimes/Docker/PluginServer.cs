@@ -38,7 +38,7 @@ internal sealed partial class PluginServer : IAsyncDisposable
         _logger = loggers.CreateLogger<PluginServer>();
         _app = WebHost.Build(loggers, kestrel =>
         {
-            kestrel.ListenUnixSocket(path);
+            kestrel.ListenLocal(path);
             kestrel.Limits.MaxRequestBodySize = MaxBody;
         });
         _app.Run(HandleAsync);
@@ -89,7 +89,7 @@ internal sealed partial class PluginServer : IAsyncDisposable
             using var body = new MemoryStream();
             await context.Request.Body.CopyToAsync(body, context.RequestAborted);
             // What Docker has asked for is finished even when it no longer waits: it asks again, or undoes it, by the same ids.
-            var answer = await DispatchAsync(method, body.ToArray());
+            var answer = await DispatchAsync(method, body.ToArray(), context.Features.Get<LocalCallerFeature>()!.Pid);
             Log.Answered(_logger, method);
             await WriteAsync(context, StatusCodes.Status200OK, answer);
         }
@@ -115,7 +115,7 @@ internal sealed partial class PluginServer : IAsyncDisposable
         }
     }
 
-    private async Task<byte[]> DispatchAsync(string method, byte[] body)
+    private async Task<byte[]> DispatchAsync(string method, byte[] body, int caller)
     {
         var json = PluginJson.Default;
         switch (method)
@@ -152,7 +152,7 @@ internal sealed partial class PluginServer : IAsyncDisposable
                 return Json(await _runtime().Driver.CreateEndpointAsync(Read(body, json.CreateEndpointRequest)),
                     json.CreateEndpointResponse);
             case "NetworkDriver.Join":
-                return Json(await _runtime().Driver.JoinAsync(Read(body, json.JoinEndpointRequest)), json.JoinEndpointResponse);
+                return Json(await _runtime().Driver.JoinAsync(Read(body, json.JoinEndpointRequest), caller), json.JoinEndpointResponse);
             case "NetworkDriver.Leave":
                 await _runtime().Driver.LeaveAsync(Read(body, json.EndpointRequest));
                 break;
