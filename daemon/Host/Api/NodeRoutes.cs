@@ -48,7 +48,8 @@ internal static class NodeRoutes
             return daemon.RestoreAsync(request, call.Aborted);
         }),
         DaemonApi.Recover.Answer((call, request) => daemon.RequireManager().RecoverAsync(request, call.Aborted)),
-        DaemonApi.Attach.Answer((call, request) => daemon.Services.Runtimes.Attachments.AttachAsync(request, call.Aborted))
+        DaemonApi.Attach.Answer((call, request) => daemon.Services.Runtimes.Attachments.AttachAsync(
+                request, call.Aborted, call.Context.Features.Get<LocalCallerFeature>()?.Pid))
             .After(_ => daemon.RequireMember()),
         DaemonApi.CheckAttach.Answer((_, request) => daemon.Services.Runtimes.Attachments.RequireNetwork(request)),
         DaemonApi.Detach.Accept((_, request) => daemon.Services.Runtimes.Attachments.DetachAsync(request))

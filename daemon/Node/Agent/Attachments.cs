@@ -42,12 +42,13 @@ internal sealed partial class Attachments(
             : network;
     }
 
+    /// <param name="caller">The pid of the process that sent the request, if it is known.</param>
     /// <exception cref="RegistryException">Bad input, or a manager refused; nothing is left behind.</exception>
-    public async Task<AttachResponse> AttachAsync(AttachRequest request, CancellationToken cancellation)
+    public async Task<AttachResponse> AttachAsync(AttachRequest request, CancellationToken cancellation, int? caller = null)
     {
         var identity = IdentityOf(request.Netns);
         CheckOptions(request);
-        using var ports = _hostPorts.Reserve(request, () => Known);
+        using var ports = _hostPorts.Reserve(request, caller, () => Known);
         var @interface = request.Interface ?? "eth0";
         var id = request.Container is { } container
             ? ContainerNames.EndpointId(nodeId, container.Network, container.Id, @interface)

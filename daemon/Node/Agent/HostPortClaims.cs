@@ -18,7 +18,7 @@ internal sealed class HostPortClaims(Func<IEnumerable<Endpoint>> endpoints, Even
     /// <summary>Reserves the ports in a request's labels. Dispose the result when the attachment has succeeded or failed.</summary>
     /// <returns>Null: there is nothing to reserve.</returns>
     /// <exception cref="RegistryException">A port is malformed or taken.</exception>
-    public IDisposable? Reserve(AttachRequest request, Func<Snapshot> current)
+    public IDisposable? Reserve(AttachRequest request, int? caller, Func<Snapshot> current)
     {
         List<HostPorts> wanted = [.. HostPorts.Entries(request.Labels).Select(entry => HostPorts.Parse(entry, out var problem)
             ?? throw Refuse.Invalid("invalid-port", "publish", entry, problem, HostPorts.Remedy))];
@@ -49,7 +49,7 @@ internal sealed class HostPortClaims(Func<IEnumerable<Endpoint>> endpoints, Even
             foreach (var other in _pending.Concat(Attached(snapshot, request)).Where(other => other.Netns != request.Netns))
                 wanted.ForEach(ports => RefuseOverlap(ports, other.Ports, $"container '{other.Name}' on this host"));
             if (request.Container?.ReservesPorts != true)
-                wanted.ForEach(ports => RefuseHeld(ports, request.Container?.Id));
+                wanted.ForEach(ports => RefuseHeld(ports, holder => IsRuntime(holder, request.Container, caller)));
             _pending.Add(claim);
         }
         return claim;
@@ -88,7 +88,7 @@ internal sealed class HostPortClaims(Func<IEnumerable<Endpoint>> endpoints, Even
     }
 
     /// <summary>The kernel knows best which sockets conflict, so this binds one and closes it again.</summary>
-    private static void RefuseHeld(HostPorts ports, string? containerId)
+    private static void RefuseHeld(HostPorts ports, Func<PortHolder, bool> isRuntime)
     {
         var tcp = ports.Protocol == PortProtocol.Tcp;
         var address = ports.Address ?? (Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any);
@@ -109,7 +109,7 @@ internal sealed class HostPortClaims(Func<IEnumerable<Endpoint>> endpoints, Even
                     var on => HolderOf(on),
                 };
                 // podman binds all ports of a container itself, and has then made this check. Without a listener, nobody loses traffic.
-                if (holder is null || IsRuntime(holder, containerId))
+                if (holder is null || isRuntime(holder))
                     return;
                 throw Refuse.Conflict("port-held", "publish", $"{ports}", $"on this host, {holder}",
                     "publish another host port, or stop the process that uses the port");
@@ -125,11 +125,12 @@ internal sealed class HostPortClaims(Func<IEnumerable<Endpoint>> endpoints, Even
         }
     }
 
-    /// <summary>podman while it starts a container, or the container's monitor (conmon) afterwards.</summary>
-    private static bool IsRuntime(PortHolder holder, string? containerId) => containerId is not null && holder.Process is { } pid
-        && (holder.Command?.StartsWith("podman", StringComparison.Ordinal) == true
+    /// <summary>The process that runs netavark, which runs the plugin; or the container's monitor once the container has started.</summary>
+    private static bool IsRuntime(PortHolder holder, RuntimeContainer? container, int? plugin) =>
+        container is not null && holder.Process is { } pid
+        && ((plugin is { } child && ProcessTable.ParentOf(child) is { } netavark && ProcessTable.ParentOf(netavark) == pid)
             // If it has just ended, the port is free.
-            || (ProcessTable.Read(pid, "cmdline")?.Split('\0').Contains(containerId) ?? true));
+            || (ProcessTable.Read(pid, "cmdline")?.Split('\0').Contains(container.Id) ?? true));
 
     private sealed record Claim(HostPortClaims Owner, string Netns, string Name, List<HostPorts> Ports) : IDisposable
     {

@@ -58,7 +58,8 @@ internal sealed class CniHandler(IRuntimeNode agent)
             }, CniOptions.Ports(request.Config)),
             Container = new RuntimeContainer("cni", config.Name, attachment.ContainerId, config.ContainerName, config.ContainerAliases)
             {
-                ReservesPorts = CniArguments.Parse(request.Args).Keys.Any(key => key.StartsWith("NERDCTL_", StringComparison.Ordinal)),
+                ReservesPorts = CniResult.IsForPodman(attachment.Netns)
+                    || CniArguments.Parse(request.Args).Keys.Any(key => key.StartsWith("NERDCTL_", StringComparison.Ordinal)),
             },
         }, cancellation);
         var search = agent.Attachments.SearchListOf(attached.Network, attachment.Netns, isJoined: CniResult.IsForPodman(attachment.Netns));
