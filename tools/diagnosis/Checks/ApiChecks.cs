@@ -50,9 +50,8 @@ internal static class ApiChecks
         // Without a cause, the daemon's own findings about heartbeats say all that is known.
         var verdict = input.Probes.Follow(Check.Id, probe, ProbePath.BetweenHosts(from.Id, to.Id));
         return verdict.Cause is null ? null
-            : (verdict.IsHostRuleOf(input.Node.Name) ? Check.Diagnose(@object, message, verdict.Evidence, verdict.Cause.Remedy)
-                : DoctorChecks.ApiPath.Diagnose(@object, "connections to the manager's API fail", verdict.Evidence,
-                    verdict.RemedyOn(input.Node.Name)!)).Concerning(verdict.About);
+            : verdict.IsHostRuleOf(input.Node.Name) ? Check.Diagnose(verdict, @object, message, verdict.Cause.Remedy)
+            : DoctorChecks.ApiPath.Diagnose(verdict, @object, "connections to the manager's API fail", verdict.RemedyOn(input.Node.Name)!);
     }
 
     private static Refusal? Predict(CheckupInput input, Node client, Node self) => RulesetWalk.Predict(input.HostRules,

@@ -77,12 +77,11 @@ internal static class ClientChecks
         // Nothing says that this container is a client of the service, so a firewall between the two may be meant to be there.
         var isFiltered = verdict is { Cause.IsRule: true, Leg.Place.Length: > 0 };
         var destination = new IPEndPoint(target.Address, target.Port);
-        return isFiltered && verdict.Cause!.IsAllowlist ? null : Check.Diagnose(client.Name,
+        return isFiltered && verdict.Cause!.IsAllowlist ? null : Check.Diagnose(verdict, client.Name,
             $"{client.Name} cannot connect to {(target.Backend is { } backend ? $"backend {backend.Name}" : "the VIP")} " +
-            $"of service {target.Service.Name} at {target.Address} port {Text.Number(target.Port)}", verdict.Evidence,
+            $"of service {target.Service.Name} at {target.Address} port {Text.Number(target.Port)}",
             verdict.RemedyOn(input.Node.Name) is { } remedy ? $"if that is not intended: {remedy}"
-                : $"run 'overlaynet trace {client.Name} {destination}'").WarningIf(isFiltered || verdict.Cause is null)
-            .Concerning(verdict.About);
+                : $"run 'overlaynet trace {client.Name} {destination}'").WarningIf(isFiltered || verdict.Cause is null);
     }
 
     private static ProbeCause? WrongNeighbour(Endpoint client, NamespaceReading reading, Target target) =>

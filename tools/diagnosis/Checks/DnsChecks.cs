@@ -87,9 +87,8 @@ internal static class DnsChecks
             verdict.Cause is { IsRule: true } ? "fix the firewall.dns problem" : verdict.Cause?.Remedy ?? "check the daemon's log");
         return (stage, verdict.Cause is not { IsRule: true } rule ? [silent] :
         [
-            silent, DoctorChecks.FirewallDns.Diagnose($"{transport} 53 in network {network.Network.Name}",
-                $"a firewall rule in namespace {network.Netns} blocks DNS queries from containers", verdict.Evidence, rule.Remedy)
-                .Concerning(verdict.About),
+            silent, DoctorChecks.FirewallDns.Diagnose(verdict, $"{transport} 53 in network {network.Network.Name}",
+                $"a firewall rule in namespace {network.Netns} blocks DNS queries from containers", rule.Remedy),
         ]);
     }
 

@@ -48,8 +48,8 @@ internal static class FailingBackendChecks
             SendOutcome.TimedOut or SendOutcome.Failed
                 when input.Probes.Follow(DoctorChecks.BackendSilent.Id, probe, ProbePath.InNetwork(view.Own!, backend.Endpoint))
                     is { Cause: not null } verdict =>
-                DoctorChecks.BackendSilent.Diagnose(backend.Name, $"{backend.Name} fails its health check, because {place} does not answer",
-                    verdict.Evidence, verdict.RemedyOn(input.Node.Name)!).Concerning(verdict.About),
+                DoctorChecks.BackendSilent.Diagnose(verdict, backend.Name,
+                    $"{backend.Name} fails its health check, because {place} does not answer", verdict.RemedyOn(input.Node.Name)!),
             _ => null,
         };
     }

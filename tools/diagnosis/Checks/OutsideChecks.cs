@@ -49,10 +49,9 @@ internal static class OutsideChecks
                 $"egress was not tested: the firewall allows only some destinations, and not {tested}", verdict.Evidence,
                 "if that is intended, test an allowed destination with 'overlaynet trace CONTAINER ADDRESS:PORT'");
         return verdict.IsHostRuleOf(input.Node.Name)
-            ? Firewall.Diagnose(name, Blocks(verdict.Leg!.IsReply), verdict.Evidence, verdict.Cause!.Remedy).Concerning(verdict.About)
-            : Lost.Diagnose(name, $"containers of network {name} cannot reach {tested} over {version}, although this host can",
-                verdict.Evidence, verdict.Cause?.Remedy ?? "look just after the point where the packet was last seen")
-                .Concerning(verdict.About)
+            ? Firewall.Diagnose(verdict, name, Blocks(verdict.Leg!.IsReply), verdict.Cause!.Remedy)
+            : Lost.Diagnose(verdict, name, $"containers of network {name} cannot reach {tested} over {version}, although this host can",
+                verdict.Cause?.Remedy ?? "look just after the point where the packet was last seen")
                 // A firewall beyond the host may treat containers differently on purpose, if it can tell them from the host.
                 .WarningIf(verdict.IsSkipped || (verdict is { HasLeftHost: true, Leg.LastSource: { } source }
                     && !ObjectNames.IsTransit(source)

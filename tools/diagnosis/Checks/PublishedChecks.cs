@@ -55,12 +55,11 @@ internal static class PublishedChecks
         if (verdict.IsAnswered)
             return null;
         if (sender.Id != node.Id && verdict.MayAffectOnly(sender.Name))
-            return DoctorChecks.PublishedFiltered.Diagnose(number,
+            return DoctorChecks.PublishedFiltered.Diagnose(verdict, number,
                 $"published port {number} of service {service.Name} at {nodes} is closed to {sender.Name}; other clients may reach it",
-                verdict.Evidence, "if that is not intended: " +
+                "if that is not intended: " +
                     (verdict.RemedyOn(input.Node.Name) ?? $"allow TCP port {number} in the network between the hosts"))
-                .Concerning(results.Select(result => result.Port.Node.Name).Append(sender.Name).Select(Subjects.Node))
-                .Concerning(verdict.About);
+                .Concerning(results.Select(result => result.Port.Node.Name).Append(sender.Name).Select(Subjects.Node));
         // A rule that drops the tunnel packet breaks the path to a backend, which is another finding's cause.
         if (verdict.IsHostRuleOf(input.Node.Name) && node.Id == input.Node.NodeId && !verdict.Leg!.IsTunnelled)
             return Blocked($"TCP {number}", verdict.Evidence, verdict.Cause!.Remedy).Concerning(verdict.About);

@@ -154,10 +154,10 @@ internal static class ServiceChecks
                     $"{name} was not tested: its firewall admits only some clients to port {Text.Number(port)}", verdict.Evidence,
                     $"if that is intended, test an allowed client with 'overlaynet trace CONTAINER {service.Name}'");
             if (endpoint.Kind == EndpointKind.External && !refused && verdict is { IsAnswered: false })
-                return DoctorChecks.BackendSilent.Diagnose(endpoint.Name,
-                    $"{name} does not answer this node, so connections from here to service {service.Name} fail", verdict.Evidence,
+                return DoctorChecks.BackendSilent.Diagnose(verdict, endpoint.Name,
+                    $"{name} does not answer this node, so connections from here to service {service.Name} fail",
                     remedy ?? "check that the server runs, and that its firewall admits this node if the service has clients here")
-                    .WarningIf(verdict.HasLeftHost).Concerning(verdict.About);
+                    .WarningIf(verdict.HasLeftHost);
             var drain = isDeaf ? backend[0].Attempt.DrainAdvice : "";
             return verdict is { IsAnswered: true }
                 ? null : (refused ? DoctorChecks.BackendRefused : DoctorChecks.BackendSilent).Diagnose(endpoint.Name,

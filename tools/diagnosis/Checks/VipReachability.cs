@@ -75,15 +75,15 @@ internal static class VipReachability
                 verdict.Evidence, $"test {probe.Destination} from one of its clients");
         var tested = failed.Select(one => one.Service is null ? $"ping to {one.Probe.Destination}"
             : $"{one.Probe.Destination} port {Text.Number(one.Probe.Port)}");
-        return Check.Diagnose(vip.Name,
-            $"{holder.Name} holds the floating VIP, but it does not answer {sender.Name}: {string.Join(", ", tested)}", verdict.Evidence,
+        return Check.Diagnose(verdict, vip.Name,
+            $"{holder.Name} holds the floating VIP, but it does not answer {sender.Name}: {string.Join(", ", tested)}",
             verdict.RemedyOn(input.Node.Name) is { } remedy
                 ? (verdict.MayAffectOnly(sender.Name) ? "if that is not intended: " : "") + remedy
             : (verdict.HasLeftHost && !verdict.Leg!.IsTunnelled
                 ? $"check that the network delivers {probe.Destination} to {holder.Name} and accepts it as a source there " +
                     "(port security, source/destination check, security groups)"
                 : $"run 'overlaynet doctor' and 'overlaynet floating-vip explain {vip.Name}' on {holder.Name}"))
-            .WarningIf(verdict.IsSkipped || verdict.MayAffectOnly(sender.Name)).Concerning(verdict.About);
+            .WarningIf(verdict.IsSkipped || verdict.MayAffectOnly(sender.Name));
     }
 
     /// <summary>Many hosts and networks filter ping. Then only ARP, or a rule that names the address, shows a fault.</summary>
