@@ -71,7 +71,7 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
 
     /// <summary>The refusal of what only a manager can do.</summary>
     public RegistryException NotManager() => Services.Starting is { } starting
-        ? Refuse.Unavailable($"this manager's cluster database is not ready: {starting()}")
+        ? Refuse.NotOpen($"this manager's cluster database is not ready: {starting()}")
         : Refuse.Conflict("not-a-manager", "node", null, "this node is a worker", "run the command on a manager; see 'overlaynet node ls'");
 
     /// <summary>Refuses a body that is about another node than the path's <c>id</c>.</summary>

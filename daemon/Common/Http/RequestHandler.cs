@@ -33,7 +33,7 @@ internal static partial class RequestHandler
             ApiCall.CheckProtocol(context.Request);
             // Who is a member cannot be said before the registry is up; the caller has other managers to ask.
             if (services is { Registry: null, Starting: { } starting } && context.Features.Get<LocalCallerFeature>() is null)
-                throw Refuse.Unavailable(
+                throw Refuse.NotOpen(
                     $"the cluster database of the manager at {context.Connection.LocalIpAddress} is not ready: {starting()}");
             AgentGeneration.Announce(context, services);
             var known = services.Registry?.SeenRevision ?? 0;

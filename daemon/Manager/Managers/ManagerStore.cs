@@ -179,7 +179,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             catch (Exception e) when (e is RegistryStoreException or RegistryException or HttpRequestException or IOException)
             {
                 // A manager that is not ready answers with its own trouble, which may quote this one's.
-                var reason = e.Reason().Contains("is not ready:", StringComparison.Ordinal) ? "no manager has a working store" : e.Reason();
+                var reason = e is RegistryException { IsStoreNotOpen: true } ? "no manager has a working store" : e.Reason();
                 if (Record is null && !IsExternal)
                     reason = _damage ?? $"it has neither {DatabaseFile} nor etcd data, and has not joined another manager yet: {reason}";
                 if (Trouble != reason)

@@ -49,13 +49,12 @@ internal static class RestoredPeers
         if (service.Peering is not { ExportedTo: [_, ..] exported })
             return;
         var same = restore.Present.Services.GetValueOrDefault(service.Id);
-        // The containers of a newer service with one of its names join it, and must not become reachable that way.
-        var successors = restore.Present.Networks.GetValueOrDefault(service.NetworkId) is { } network
+        var closed = restore.Present.Networks.GetValueOrDefault(service.NetworkId) is { } network
             ? restore.Present.ServicesOf(network).Where(other => !restore.Backup.Services.ContainsKey(other.Id)
-                && other.CreatedAtUnixMs > service.CreatedAtUnixMs
-                && ServedNames.OwnerOf(restore.Backup, network, other.Name)?.Id == service.Id).ToList()
+                && ServedNames.OwnerOf(restore.Backup, network, other.Name)?.Id == service.Id)
+                .SelectMany(other => ExportPlans.ClosedBySuccessor(service, other)).ToList()
             : [];
-        bool IsWithdrawn(string peer) => successors.Exists(other => !PeeringRules.Exports(other, peer))
+        bool IsWithdrawn(string peer) => closed.Contains(peer)
             || (!PeeringRules.Exports(same, peer)
                 && ((same is not null && restore.ContinuesBackup) || restore.Has(Keys.RemovedExport(service.Id, peer))));
         if (exported.Where(IsWithdrawn).ToList() is not [_, ..] withdrawn)

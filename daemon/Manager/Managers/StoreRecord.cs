@@ -1,5 +1,5 @@
-using System.Text.Json;
 using System.Text.Json.Serialization;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
@@ -41,26 +41,22 @@ public sealed record StoreRecord
     /// <exception cref="InvalidDataException">The file cannot be read.</exception>
     public static StoreRecord? Load(string stateDirectory)
     {
-        var path = Path.Combine(stateDirectory, FileName);
-        if (!File.Exists(path))
-            return null;
         try
         {
-            return JsonSerializer.Deserialize(File.ReadAllBytes(path), StoreRecordJson.Default.StoreRecord)
-                ?? throw new JsonException("the file is empty");
+            return FileIn(stateDirectory).Read();
         }
-        catch (JsonException e)
+        catch (InvalidDataException e)
         {
-            throw new InvalidDataException(
-                $"{path} cannot be read: {e.Reason()}; without other managers, only 'overlaynet restore FILE' repairs this", e);
+            throw new InvalidDataException($"{e.Message}; without other managers, only 'overlaynet restore FILE' repairs this", e);
         }
     }
 
-    public void Save(string stateDirectory) =>
-        WholeFile.Replace(Path.Combine(stateDirectory, FileName),
-            JsonSerializer.SerializeToUtf8Bytes(this, StoreRecordJson.Default.StoreRecord));
+    public void Save(string stateDirectory) => FileIn(stateDirectory).Write(this);
 
     public static void Delete(string stateDirectory) => FileOps.Delete(Path.Combine(stateDirectory, FileName));
+
+    private static StateFile<StoreRecord> FileIn(string stateDirectory) =>
+        new(Path.Combine(stateDirectory, FileName), StoreRecordJson.Default.StoreRecord, IfDamaged.Throw, IfDiskRefuses.Throw);
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]

@@ -18,12 +18,17 @@ public sealed class RegistryException(int status, ErrorBody error, Exception? ca
     /// <summary>The key of an object that has what the request wants, and must change first; null: the cause is another.</summary>
     internal string? Holder { get; private init; }
 
+    /// <summary>See <see cref="Refuse.NotOpen"/>.</summary>
+    public bool IsStoreNotOpen => Error is { Code: "no-store", Value: Refuse.NotOpenValue };
+
     internal RegistryException HeldBy(string key) => new(Status, Error) { Holder = key };
 }
 
 /// <summary>The refusals, in one form: field, value, what is wrong with it, what to do.</summary>
 internal static class Refuse
 {
+    public const string NotOpenValue = "not-open";
+
     public static RegistryException Invalid(string code, string field, string? value, string problem, string remedy) =>
         Make(StatusCodes.Status400BadRequest, code, field, value, problem, remedy);
 
@@ -73,6 +78,10 @@ internal static class Refuse
 
     public static RegistryException Unavailable(RegistryStoreException storeError) =>
         Unavailable($"the cluster database is unavailable: {storeError.Message}");
+
+    /// <summary>A manager has not opened its store yet.</summary>
+    public static RegistryException NotOpen(string problem) =>
+        new(StatusCodes.Status503ServiceUnavailable, Unavailable(problem).Error with { Value = NotOpenValue });
 
     public static RegistryException Unavailable(string problem, string? remedy = null) =>
         new(StatusCodes.Status503ServiceUnavailable, new ErrorBody

@@ -19,8 +19,7 @@ internal static class ReportedObjects
     /// <returns>Null: it has none.</returns>
     public static RestoreConflict? PlanWithdrawal(Draft draft, Service stored, Service reported)
     {
-        if (stored.CreatedAtUnixMs >= reported.CreatedAtUnixMs
-            || stored.Peering?.ExportedTo.Where(peer => !PeeringRules.Exports(reported, peer)).ToList() is not [_, ..] peers)
+        if (ExportPlans.ClosedBySuccessor(stored, reported) is not [_, ..] peers)
             return null;
         ExportPlans.Withdraw(draft, stored, peers);
         return RestoreConflicts.Of(stored.Name,

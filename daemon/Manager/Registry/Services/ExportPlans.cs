@@ -5,6 +5,14 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Records which exports are withdrawn, so that a restore does not bring them back.</summary>
 internal static class ExportPlans
 {
+    /// <summary>
+    /// After a restore, the containers of a newer service with one of its names join a service. These are the peers to which only the older
+    /// one is exported, and which must not reach them that way.
+    /// </summary>
+    public static List<string> ClosedBySuccessor(Service service, Service other) => other.CreatedAtUnixMs > service.CreatedAtUnixMs
+        ? [.. (service.Peering?.ExportedTo ?? []).Where(peer => !PeeringRules.Exports(other, peer))]
+        : [];
+
     /// <summary>Stores a service, and brings its records up to date.</summary>
     public static void Put(Draft draft, Service service)
     {
