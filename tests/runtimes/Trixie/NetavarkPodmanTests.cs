@@ -5,7 +5,7 @@ using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Trixie;
 
-/// <summary>podman 5 with netavark, of a Debian 13, on one node: with a store and a configuration of its own, in the node's network
+/// <summary>podman with netavark, of a newer Debian, on one node: with a store and a configuration of its own, in the node's network
 /// namespace.</summary>
 public sealed class NetavarkHost : IDisposable
 {
@@ -29,6 +29,7 @@ public sealed class NetavarkHost : IDisposable
         File.WriteAllText(Path.Combine(_directory, "containers.conf"),
             $"""
             [containers]
+            pids_limit=0
             default_ulimits=["nofile=20000:20000","nproc=20000:20000"]
             [network]
             network_backend="netavark"
@@ -45,9 +46,13 @@ public sealed class NetavarkHost : IDisposable
         // The daemon has to see the namespaces that podman pins below /run/netns.
         _holder = BackgroundProcess.InHost("unshare", "--mount", "--propagation", "unchanged", "sh", "-c",
             "mount --make-private / 2>/dev/null; " +
-                $"{OtherRoot.PivotRoot(OtherRoot.Trixie, "/usr/share/dotnet", Tree.Out)} && echo held && " +
-                $"exec sleep infinity").Says("held");
+                $"{OtherRoot.PivotRoot(OtherRoot.Trixie, "/usr/share/dotnet", Tree.Out)} && " +
+                // podman 6 refuses a hybrid cgroup hierarchy. It gets the unified part, which may have no controller for a pids limit.
+                (IsPodman6 ? "mount --make-rprivate /sys && mount -t cgroup2 cgroup2 /sys/fs/cgroup && " : "") +
+                "echo held && exec sleep infinity").Says("held");
     }
+
+    public static bool IsPodman6 => Environment.GetEnvironmentVariable("OVERLAYNET_DEBIAN") == "experimental";
 
     public CommandResult Run(params IEnumerable<string> arguments) => Commands.Run("nsenter",
     [
@@ -68,18 +73,22 @@ public sealed class NetavarkHost : IDisposable
     }
 }
 
-/// <summary>podman 5 through the netavark plugin. Optional: it fetches a Debian 13 (<c>tools/test soak Trixie</c>).</summary>
+/// <summary>
+/// podman 5 through the netavark plugin, or podman 6 with OVERLAYNET_DEBIAN=experimental. Optional: it fetches a Debian
+/// (<c>tools/test soak Trixie</c>).
+/// </summary>
 [Trait("Category", "Soak")]
 public sealed class NetavarkPodmanTests(CniCluster world) : IClassFixture<CniCluster>
 {
     private const string Image = "localhost/busybox:test";
 
     [Fact]
-    public void Containers_of_podman_5_are_members_and_clients_across_hosts()
+    public void Containers_of_podman_are_members_and_clients_across_hosts()
     {
         using var one = new NetavarkHost(world.Cluster.Nodes[0]);
         using var two = new NetavarkHost(world.Cluster.Nodes[1]);
-        Assert.StartsWith("5.", one.Run("version", "--format", "{{.Client.Version}}").Succeeded().Text, StringComparison.Ordinal);
+        Assert.StartsWith(NetavarkHost.IsPodman6 ? "6." : "5.",
+            one.Run("version", "--format", "{{.Client.Version}}").Succeeded().Text, StringComparison.Ordinal);
         // Where the programs of the other root find it.
         var root = Path.Combine(world.Cluster.Directory, "busybox.tar");
         BusyboxImage.WriteRoot(root);
