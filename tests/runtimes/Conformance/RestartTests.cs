@@ -80,7 +80,8 @@ public sealed class RestartTests : IDisposable
 
         Manager.Start();
         Wait.Until("the other node's backend is used again", () => Backends(urls[0], 4).Contains(far.Name));
-        Assert.Equal(2, near.Exec("dig", "+short", "+search", "tasks.direct").Lines.Count);
+        // A node applies DNS after its balancers.
+        Wait.Until("DNS has it too", () => near.Exec("dig", "+short", "+search", "tasks.direct").Lines.Count == 2);
 
         IEnumerable<string> Backends(string url, int requests) => near.Ask(url, requests).Select(answer => answer.Split(' ')[0]);
     }
