@@ -109,7 +109,7 @@ cluster_profile_no_ipv6() {
 # The network sysctls of the usual hardening guides. The links that exist have them too, as after a boot.
 cluster_profile_hardened() {
     local link setting settings=()
-    for link in all default eth0; do
+    for link in $(ip netns exec "$(cluster_prefix "$1")n$2" ls /proc/sys/net/ipv4/conf | grep -E '^(all|default|eth.)$'); do
         for setting in rp_filter=1 arp_filter=1 arp_ignore=2 arp_announce=2 accept_redirects=0 secure_redirects=0 send_redirects=0 \
             accept_source_route=0 shared_media=0 log_martians=1; do
             settings+=("net.ipv4.conf.$link.$setting")

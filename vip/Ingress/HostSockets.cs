@@ -13,7 +13,7 @@ internal readonly record struct Listener(byte Protocol, IPAddress Address, ushor
     /// <summary>It may be a client's socket, which is gone in a moment.</summary>
     internal bool MayBeClient => Protocol == VipPort.Udp && Port >= FirstEphemeralPort;
 
-    private bool IsOnAllAddresses => Address.Equals(IPAddress.Any) || Address.Equals(IPAddress.IPv6Any);
+    internal bool IsOnAllAddresses => Address.Equals(IPAddress.Any) || Address.Equals(IPAddress.IPv6Any);
 
     /// <summary>Whether publishing the ports would take its traffic. One on all IPv6 addresses usually takes IPv4 too.</summary>
     internal bool IsIn(PortRange ports) => ports.Protocol == Protocol && ports.Covers(Port) && (IsOnAllAddresses

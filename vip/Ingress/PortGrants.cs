@@ -25,19 +25,20 @@ internal sealed class PortGrants(FirstHolders first)
         foreach (var forward in wanted)
         {
             var held = new List<ushort>();
-            // A floating VIP's ports are its services' alone.
-            foreach (var listener in forward.Publication.IsFloating ? [] : sockets.Holding(forward.Ports))
+            var isFloating = forward.Publication.IsFloating;
+            // A floating VIP's ports are its services' alone. A server on all addresses keeps its others, so that is no clash.
+            foreach (var listener in sockets.Holding(forward.Ports).Where(listener => !(isFloating && listener.IsOnAllAddresses)))
             {
                 var holder = HolderOf(listener);
                 var program = new FirstHolder(listener.Protocol, listener.Port, holder.Command ?? "");
-                var isOurs = WasGranted(granted, forward, listener) && !first.Contains(program);
+                var isOurs = isFloating || (WasGranted(granted, forward, listener) && !first.Contains(program));
                 var isServer = !(listener.MayBeClient && forward.Ports.Count > 1);
                 if (!isOurs)
                     held.Add(listener.Port);
                 if (!isOurs && isServer)
                     first.Seen(program);
                 if ((isOurs ? isServer : !forward.IsLoopbackPart) && sockets.HasAddressFor(forward.Ports)
-                    && Problem(holder, isOurs) is var text && !errors.Exists(error => error.Message == text))
+                    && Problem(holder, forward, isOurs) is var text && !errors.Exists(error => error.Message == text))
                     errors.Add(new VipError(PublishedPorts.Name, network, forward.Publication.Service.Name, "host", text));
             }
             free.AddRange(held.Count == 0 ? [forward] : forward.Without(held));
@@ -51,8 +52,10 @@ internal sealed class PortGrants(FirstHolders first)
         && !(forward.IsLoopbackPart && listener.Port == DnsPort && IPAddress.IsLoopback(listener.Address));
 
     /// <summary>A server can bind a port that nftables rules have taken, and would never learn why nobody reaches it.</summary>
-    private static string Problem(PortHolder holder, bool isOurs) => isOurs
-        ? $"{holder}, but the service published the port first and gets its traffic; give one of them another port"
+    private static string Problem(PortHolder holder, HostForward forward, bool isOurs) =>
+        forward.Publication.IsFloating
+        ? $"{holder}, but floating VIP {forward.Ports.On?.BaseAddress} forwards the port to the service; give one of them another port"
+        : isOurs ? $"{holder}, but the service published the port first and gets its traffic; give one of them another port"
         : $"{holder}, so the port is not published on this node; stop that process or publish another port";
 
     private PortHolder HolderOf(Listener listener)

@@ -26,6 +26,7 @@ internal sealed partial class DataPlane(
     TimeProvider time,
     ILogger<DataPlane> logger) : IDataPlane
 {
+    private const int MaxReportedErrors = 10;
     private readonly PartRecord _overlayPart = new("overlay"), _vipPart = new("vip"), _dnsPart = new("dns");
     private Applied? _applied;
     private readonly DnsPlanner _dnsPlanner = new();
@@ -265,8 +266,8 @@ internal sealed partial class DataPlane(
             events("kernel", "mend", change.Network, $"{change.Balancer}, {change.Where}: {change.What}", config.Revision);
         var failures = report.Errors.Where(error => !error.NamespaceGone).ToList();
         Count("vip", report.Changes.Count, report.Changes.Count(change => change.Repaired), failures.Count);
-        foreach (var error in failures)
-            pass.Errors.TryAdd($"vip/{error.Network}", error.ToString());
+        foreach (var network in failures.GroupBy(error => error.Network))
+            pass.Errors[$"vip/{network.Key}"] = string.Join("; ", network.Distinct().Take(MaxReportedErrors));
         pass.Troubled.UnionWith(failures.Select(error => error.Network));
         var more = failures.Count > 1 ? $" (and {failures.Count - 1} more; see the log)" : "";
         _vipPart.Done(revision, failures.Count > 0 ? $"{failures[0]}{more}" : null, time.GetUtcNow());

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using OverlayNet.TestHarness;
 using static OverlayNet.TestHarness.Hosts;
 
@@ -113,6 +114,45 @@ public sealed class HostPortTests : IDisposable
 
         Assert.Equal((false, true), (IsOpen(), ReachesPrivate()));
         Assert.Empty(Node.FirewallFindings());
+    }
+
+    [Fact]
+    public void The_printed_rules_close_every_public_port_and_leave_private_clients_alone()
+    {
+        _web.Serve(Probe.Port);
+        Node.Cli("service", "update", "--port-add", $"203.0.113.0/24:8082:{Probe.Port}", "--port-add", $"192.0.2.0/24:8083:{Probe.Port}",
+            "web");
+        Node.Cli("vip", "create", "--address", "203.0.113.100/24", "--vrid", "7", "--interface", "eth1", "--service", "web", "--port",
+            $"8084:{Probe.Port}", "front");
+        Sh(Node.Netns, "iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER; iptables -A DOCKER-USER -i eth1 -o docker0 -j DROP");
+        string[] urls = ["http://203.0.113.1:8080/", "http://203.0.113.1:8082/", "http://203.0.113.100:8084/"];
+        Wait.Until("the public ports answer", () => urls.All(url => Answers(_cluster.Public, url)));
+
+        var findings = Node.FirewallFindings();
+        Assert.Equal(["TCP 8080", "TCP 8082", "TCP 8084"], findings.Select(finding => (string)finding["object"]!).Order());
+        findings.ForEach(finding => Sh(Node.Netns, ((string)finding["remedy"]!).Split(" (")[0]));
+
+        Assert.DoesNotContain(urls, url => Answers(_cluster.Public, url));
+        Assert.True(Answers(_cluster.Outside, "http://192.0.2.1:8080/"));
+        Assert.Empty(Node.FirewallFindings());
+    }
+
+    [Fact]
+    public void Doctor_names_each_later_server_once_also_one_on_a_floating_VIP()
+    {
+        Node.Cli("vip", "create", "--address", "192.0.2.100/24", "--vrid", "7", "--interface", "eth0", "--service", "web", "--port",
+            $"80:{Probe.Port}", "--port", $"22:{Probe.Port}", "front");
+        _web.Serve(Probe.Port);
+        Wait.Until("the floating VIP answers", () => Answers(_cluster.Outside, "http://192.0.2.100/"));
+
+        using var servers = BackgroundProcess.In(Node.Netns, "python3", "-uc", "import signal, socket; " +
+            "kept = [socket.create_server(at) for at in [('', 8080), ('192.0.2.100', 80), ('', 22)]]; print('bound'); signal.pause()")
+            .Says("bound");
+
+        Wait.Until("doctor reports the clashes", () => Clashes() is ["80", "8080"], seen: () => Node.TryCli("doctor", "--quick").Output);
+
+        string[] Clashes() => [.. Regex.Matches(Node.TryCli("doctor", "--quick", "--json").Output, @"port (\d+) is held by python3")
+            .Select(match => match.Groups[1].Value).Order()];
     }
 
     [Fact]

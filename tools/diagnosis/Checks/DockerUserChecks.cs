@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Diagnosis.Readings;
@@ -30,8 +32,7 @@ internal static class DockerUserChecks
             from network in networks
             from service in input.Node.Snapshot.Services
             where service.NetworkId == network.Network.Id && service.AllowFrom is null
-            from port in service.Ports
-            where port is { Published: > 0, On: null or { PrefixLength: 0 } }
+            from port in PublicPorts(input, service, uplink)
             let command = network.Rules.ToClose(port)
             where command is not null
             select Check.Diagnose($"{Text.Word(port.Protocol).ToUpperInvariant()} {Text.Number(port.Published)}",
@@ -42,6 +43,21 @@ internal static class DockerUserChecks
             .OfType<string>().Distinct().Select(command => Check.Diagnose("egress",
                 $"{DockerUserRules.Chain} lets Docker's containers reach private addresses, but not those on overlay networks", Evidence,
                 $"{command} {Save}"));
-        return [.. open, .. blocked];
+        return [.. open.DistinctBy(one => (one.Finding.Message, one.Finding.Remedy)), .. blocked];
+    }
+
+    /// <summary>Those of a service's ports on this node that answer through the link with the default route.</summary>
+    private static IEnumerable<ServicePort> PublicPorts(CheckupInput input, Service service, string? uplink)
+    {
+        var reachable = input.Host.Links.Where(link => link.Name == uplink || link.Name == "lo" || link.Kind == "dummy")
+            .Join(input.Host.Addresses, link => link.Index, entry => entry.Interface, (_, entry) => entry.Address)
+            .Where(address => address.AddressFamily == AddressFamily.InterNetwork && !IPAddress.IsLoopback(address)).ToList();
+        return service.Ports.Where(port => port.Published > 0 && (port.On is not { PrefixLength: > 0 } on || reachable.Exists(on.Contains)))
+            .Concat(
+                from vip in input.Node.Snapshot.Vips
+                where vip.PriorityOf(input.Node.Self!) > 0
+                from port in vip.Ports
+                where (port.ServiceId ?? vip.ServiceId) == service.Id
+                select port.AsServicePort());
     }
 }

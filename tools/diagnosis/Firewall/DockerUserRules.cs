@@ -33,7 +33,8 @@ internal sealed class DockerUserRules(Ruleset ruleset, Ruleset.Chain chain, stri
         var dockers = ours with { Destination = DockerContainer, DestinationPort = port.Target, Output = DockerBridge };
         var numbers = Text.Number(port.Published) + (port.Further > 0 ? $":{Text.Number(port.Published + port.Further)}" : "");
         return OnlyStops(dockers, ours) is { } index
-            ? Insert(index, $"-o {ObjectNames.TransitPrefix}+ -p {Text.Word(port.Protocol)} --dport {numbers} -j DROP")
+            ? Insert(index, (uplink is null ? "" : $"-i {uplink} ") +
+                $"-o {ObjectNames.TransitPrefix}+ -p {Text.Word(port.Protocol)} --dport {numbers} -j DROP")
             : null;
     }
 
