@@ -159,6 +159,38 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Soak")]
+    public void A_server_that_had_a_port_first_is_remembered_through_a_downgrade_to_10d5ecc1_and_an_upgrade()
+    {
+        using var cluster = Cluster.Start(2);
+        var (manager, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
+        manager.Cli("network", "create", "app");
+        var server = Server();
+        manager.Cli("service", "create", "--network", "app", "--port", "8080:80", "web");
+        cluster.AddBackend("web1", manager, "app", "web");
+        Wait.Until("the worker has stored the server", () => File.Exists($"{worker.State}/port-holders.json"));
+        server.Dispose();
+
+        foreach (var programs in new[] { Programs(Releases.Of10d5ecc1), null })
+        {
+            worker.Stop();
+            worker.Programs = programs;
+            worker.Start();
+            ReachabilityTests.UntilServedBy(cluster.Outside, $"http://{worker.Address}:8080/", "web1");
+        }
+
+        using var restarted = Server();
+        ReachabilityTests.UntilServedBy(cluster.Outside, $"http://{worker.Address}:8080/", "host");
+
+        BackgroundProcess Server()
+        {
+            var process = BackgroundProcess.In(worker.Netns, Tree.Library("echo_server.py"), "host", "8080", "0.0.0.0");
+            Wait.Until("it listens", () => Hosts.Sh(worker.Netns, "ss -Hlnt sport 8080").Length > 0);
+            return process;
+        }
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
     public void With_a_node_of_10d5ecc1_placement_is_refused_and_imports_and_rollouts_do_without()
     {
         using var cluster = Cluster.Start(2);
