@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using OverlayNet.Contracts;
 using OverlayNet.TestHarness;
 using Xunit.Abstractions;
 using static OverlayNet.TestHarness.CaptureBed;
@@ -68,7 +69,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         foreach (var ((ours, theirs), file) in cases)
         {
             // Neighbour discovery and the nodes' path probes never stop, and the captures start and end at different times.
-            const string traffic = "(tcp or icmp) and not tcp.port == 9";
+            var traffic = $"(tcp or icmp) and not tcp.port == 9 and not icmp.ident == {ReachabilityProbes.EchoIdentifier}";
             // The outer header's ID tells the packets apart, whatever the snap length.
             var ignored = Frames(bed.PathOf("reference"), $"not ({traffic})").ToHashSet();
             var expected = Frames(bed.PathOf("reference"), $"{traffic} and {theirs}");

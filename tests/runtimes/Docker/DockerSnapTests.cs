@@ -25,11 +25,14 @@ public abstract class DockerSnapScenarios
         using var network = new FirstPacketNetwork(_cluster.Cluster, _cluster.Hosts[0].Node, ["auto", "nft"]);
         _cluster.AwaitNetwork(network.Name);
         _cluster.CreateNetwork("second");
+        // Where a dockerd of another root finds it.
+        File.Copy(FirstPacketNetwork.Client, _host.Directory + Client);
 
-        _host.Run("run", "-d", "--name", "confined", "--network", network.Name, "-v", $"{FirstPacketNetwork.Client}:{Client}:ro",
+        _host.Run("run", "-d", "--name", "confined", "--network", network.Name, "-v", $"{_host.Directory}{Client}:{Client}:ro",
             Images.Busybox, "sh", "-c", $"{Client} {string.Join(' ', network.Targets)}; exec sleep 1d");
 
-        Wait.Until("it has asked every target", () => _host.Run("logs", "confined").Lines.Count >= network.Targets.Count);
+        Wait.Until("it has asked every target", () => _host.Run("logs", "confined").Lines.Count >= network.Targets.Count,
+            seen: () => _host.Run("logs", "confined").ToString());
         network.AssertAllAnswered(_host.Run("logs", "confined").Output);
         var pin = AwaitPin("confined", network.Name);
         _host.Node.Kill();
