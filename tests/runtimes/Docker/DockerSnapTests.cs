@@ -59,7 +59,8 @@ public abstract class DockerSnapScenarios
         {
             _host.Node.Start();
 
-            Wait.Until("status reports it", () => _host.Node.TryCli("status").Output.Contains("container unseen", StringComparison.Ordinal));
+            Wait.Until("status reports it",
+                () => _host.Node.TryCli("status").Output.Contains("container unseen", StringComparison.Ordinal));
             Assert.Contains("rshared", _host.Node.TryCli("doctor", "--quick").Output, StringComparison.Ordinal);
         }
         finally
@@ -79,7 +80,8 @@ public abstract class DockerSnapScenarios
     {
         var address = _host.Address(container, network);
         Wait.Until("it is ready", () => _cluster.Endpoints(network).Contains((container, address, "healthy")));
-        var path = (string)_cluster.Hosts[0].Node.Get("/v1/endpoints").AsArray().Single(one => (string?)one!["address4"] == address)!["netns"]!;
+        var path = (string)_cluster.Hosts[0].Node.Get("/v1/endpoints").AsArray()
+            .Single(one => (string?)one!["address4"] == address)!["netns"]!;
         Assert.StartsWith("/run/netns/", path, StringComparison.Ordinal);
         return path;
     }

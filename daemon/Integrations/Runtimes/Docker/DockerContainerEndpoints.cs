@@ -27,7 +27,7 @@ internal sealed class DockerContainerEndpoints(DockerEndpoints endpoints, LocalE
 
     public Task UpdateAsync(Endpoint endpoint, EndpointUpdateRequest change) => endpoints.UpdateAsync(endpoint, change);
 
-    /// <summary>Pins a namespace that did not exist yet when its container joined, if necessary, and gives its endpoints the path.</summary>
+    /// <summary>Pins a hidden namespace that did not exist when its container joined, and gives the endpoints its path.</summary>
     public async Task FollowNamespaceAsync(DockerContainer container)
     {
         if (container is not { State.Running: true, NetworkSettings.SandboxKey: ['/', ..] })
