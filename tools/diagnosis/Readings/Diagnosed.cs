@@ -1,5 +1,4 @@
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Diagnosis.Probing;
 
 namespace OverlayNet.Tools.Diagnosis.Readings;
 
@@ -18,8 +17,4 @@ internal static class DoctorCheckExtensions
 {
     public static Diagnosed Diagnose(this DoctorCheck check, string @object, string message, string? evidence, string remedy,
         Action? fix = null) => new(check.Found(@object, message, evidence, remedy), fix);
-
-    /// <summary>The verdict gives the evidence, and what the finding concerns.</summary>
-    public static Diagnosed Diagnose(this DoctorCheck check, ProbeVerdict verdict, string @object, string message, string remedy) =>
-        check.Diagnose(@object, message, verdict.Evidence, remedy).Concerning(verdict.About);
 }
