@@ -83,8 +83,10 @@ public sealed class RestoreTests
         (fate == "loses only its daemon" ? restoring.Kill : (Action)restoring.PowerOff)();
 
         UntilStatus(first, "recover --destroyed node3");
+        // They may also know node3 as without a store, if it sent a heartbeat while it replaced its etcd.
         Wait.Until("the old store has a majority again and the reports have expired",
-            () => new[] { first, second }.All(node => !Status(node).Contains("no working store", StringComparison.Ordinal)), Limit);
+            () => new[] { first, second }.All(node => !Status(node).Contains("this manager has no working", StringComparison.Ordinal)),
+            Limit, seen: () => Status(first) + Status(second));
         Assert.All([first, second], node => Assert.Equal(1, node.TryCli("network", "create", "lost").Code));
         Assert.Contains("stale", first.TryCli("network", "inspect", "absent").Error, StringComparison.Ordinal);
 
