@@ -12,7 +12,8 @@ namespace OverlayNet.Daemon.Discovery;
 /// Knows where the managers are: from the registry, from the <see cref="AddressBook"/>, and, while none of those answers, from other
 /// nodes and the setting <c>managers</c>. A manager also looks for other managers that have gone on without it.
 /// </summary>
-internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder identity, Func<Snapshot> known, TimeProvider time)
+internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder identity, INodeTransport transport, Func<Snapshot> known,
+    TimeProvider time)
 {
     private const int MaxProbedNodes = 8, MaxLeads = 32;
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1), ProbePeriod = TimeSpan.FromSeconds(3);
@@ -37,7 +38,7 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
     /// <summary>What the other managers say right now.</summary>
     public async Task<ProbedNode[]> AskManagersAsync(CancellationToken cancel)
     {
-        using var probe = new NodeProbe(identity);
+        using var probe = new NodeProbe(identity, transport, time);
         return await Task.WhenAll(Managers().Except([Own]).Select(address => probe.AskAsync(address, cancel)));
     }
 

@@ -4,6 +4,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Discovery;
 
@@ -26,14 +27,15 @@ internal sealed record ProbedNode(Uri Address, ManagersView? View, DateTime? Oth
 }
 
 /// <summary>Asks another node what it knows about the managers.</summary>
-internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
+internal sealed class NodeProbe(IdentityHolder identity, INodeTransport transport, TimeProvider time) : IDisposable
 {
-    private readonly HttpClient _nodes = Client(ClusterTls.CreatePeerHandler(identity));
-    private readonly HttpClient _managers = Client(ClusterTls.CreateHandler(() => identity.Current));
-    private readonly HttpClient _unverified = Client(ClusterTls.CreateUnverifiedHandler());
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(2);
+    private readonly HttpClient _nodes = Client(transport.ToMembers());
+    private readonly HttpClient _managers = Client(transport.ToManagers());
+    private readonly HttpClient _unverified = Client(transport.ToAnyone());
 
     /// <summary>This node's certificate has expired, or is from a CA that is no longer trusted.</summary>
-    private bool IsOwnInvalid => identity.Current is var own && (own.Issuer.Length == 0 || own.Certificate.NotAfter < DateTime.Now);
+    private bool IsOwnInvalid => identity.Current is var own && (own.Issuer.Length == 0 || HasExpired(own.Certificate));
 
     public async Task<ProbedNode> AskAsync(Uri address, CancellationToken cancel)
     {
@@ -65,8 +67,9 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
         var handler = ClusterTls.CreateUnverifiedHandler();
         using var http = Client(handler);
         // Asked only once, and a busy manager must not be taken for a lost one.
-        http.Timeout = handler.ConnectTimeout = TimeSpan.FromSeconds(10);
-        return await AuthoritiesAsync(http, address, cancel) is [var first, ..] && TrustBundle.IsOfCluster(first, clusterId);
+        handler.ConnectTimeout = TimeSpan.FromSeconds(10);
+        using var timeout = cancel.WithTimeout(handler.ConnectTimeout);
+        return await AuthoritiesAsync(http, address, timeout.Token, cancel) is [var first, ..] && TrustBundle.IsOfCluster(first, clusterId);
     }
 
     public void Dispose()
@@ -80,11 +83,12 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
         e is HttpRequestException or IOException or JsonException or CryptographicException
         || (e is OperationCanceledException && !cancel.IsCancellationRequested);
 
-    private static async Task<IReadOnlyList<X509Certificate2>?> AuthoritiesAsync(HttpClient http, Uri address, CancellationToken cancel)
+    private static async Task<IReadOnlyList<X509Certificate2>?> AuthoritiesAsync(HttpClient http, Uri address, CancellationToken timeout,
+        CancellationToken cancel)
     {
         try
         {
-            return TrustBundle.Parse(await http.GetStringAsync(new Uri(address, ClusterApi.Authority.Target), cancel));
+            return TrustBundle.Parse(await http.GetStringAsync(new Uri(address, ClusterApi.Authority.Target), timeout));
         }
         catch (Exception e) when (IsNoAnswer(e, cancel))
         {
@@ -92,34 +96,44 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
         }
     }
 
-    private static HttpClient Client(SocketsHttpHandler handler) =>
-        new(handler) { Timeout = TimeSpan.FromSeconds(2), MaxResponseContentBufferSize = 1 << 16 };
+    private static HttpClient Client(HttpMessageHandler handler) =>
+        new(handler) { Timeout = Timeout.InfiniteTimeSpan, MaxResponseContentBufferSize = 1 << 16 };
 
-    private static async Task<ManagersView?> ViewAsync(HttpClient http, Uri address, CancellationToken cancel) =>
-        JsonSerializer.Deserialize(await http.GetByteArrayAsync(new Uri(address, NodeToNodeApi.ManagersView.Target), cancel),
-            ManagersJson.Default.ManagersView)
-            is { Position: not null } view ? view : null;
+    private bool HasExpired(X509Certificate2 certificate) => certificate.NotAfter < time.GetUtcNow();
+
+    private async Task<ManagersView?> ViewAsync(HttpClient http, Uri address, CancellationToken cancel)
+    {
+        using var timeout = cancel.WithTimeout(RequestTimeout, time);
+        var json = await http.GetByteArrayAsync(new Uri(address, NodeToNodeApi.ManagersView.Target), timeout.Token);
+        return JsonSerializer.Deserialize(json, ManagersJson.Default.ManagersView) is { Position: not null } view ? view : null;
+    }
 
     /// <summary>What the certificate of a node says, when one of the two does not accept the other's.</summary>
     private async Task<ProbedNode> InspectAsync(Uri address, CancellationToken cancel)
     {
-        using var shown = await ClusterTls.CertificateAtAsync(address, cancel);
+        using var shown = await transport.CertificateAtAsync(address, cancel);
+        if (shown is null)
+            return new(address, null);
         var trusted = identity.Current.Authorities;
-        return shown is null ? new(address, null) : new(address, null, await OtherAuthorityAsync(address, cancel))
+        var isIssued = TrustBundle.Issuer(shown, trusted, allowExpired: true) is not null;
+        var isValid = isIssued && !HasExpired(shown);
+        return new(address, null, await OtherAuthorityAsync(address, cancel))
         {
-            UntrustedId = TrustBundle.Issuer(shown, trusted) is null ? CertificateSubject.Of(shown)?.NodeId : null,
-            HasExpired = TrustBundle.Issuer(shown, trusted, allowExpired: true) is not null,
-            IsRenewedManager = ClusterTls.MemberOf(shown, trusted) is { Role: NodeRole.Manager } && IsOwnInvalid,
+            UntrustedId = isValid ? null : CertificateSubject.Of(shown)?.NodeId,
+            HasExpired = isIssued,
+            IsRenewedManager = isValid && IsOwnInvalid && ClusterTls.MemberOf(shown, trusted) is { Role: NodeRole.Manager },
         };
     }
 
     /// <summary>The answer is not authenticated, and only chooses the advice in <c>status</c>.</summary>
     private async Task<DateTime?> OtherAuthorityAsync(Uri address, CancellationToken cancel)
     {
-        if (await AuthoritiesAsync(_unverified, address, cancel) is not [_, ..] theirs)
+        using var timeout = cancel.WithTimeout(RequestTimeout, time);
+        if (await AuthoritiesAsync(_unverified, address, timeout.Token, cancel) is not [_, ..] theirs)
             return null;
         var own = identity.Current;
-        var isMutual = TrustBundle.Issuer(own.Certificate, theirs) is not null && own.Authorities.Contains(theirs[0]);
+        var isMutual = !HasExpired(own.Certificate) && TrustBundle.Issuer(own.Certificate, theirs) is not null
+            && own.Authorities.Contains(theirs[0]);
         return !isMutual && TrustBundle.IsOfCluster(theirs[0], own.Membership.ClusterId) ? theirs[0].NotBefore : null;
     }
 }

@@ -16,20 +16,16 @@ namespace OverlayNet.Daemon.Api;
 internal static class ManagersViewRoute
 {
     /// <param name="manager">Null on a worker.</param>
-    public static void Map(WebApplication app, NodeContext local, ManagerPart? manager, ManagerDirectory directory)
-    {
-        var route = NodeToNodeApi.ManagersView.Handle(call =>
-            call.Context.Connection.ClientCertificate is not { } asker
-                ? throw Refuse.Forbidden(call.By, "this request requires a cluster client certificate", "join the cluster first")
-                : call.AnswerAsync(View(local, manager, CertificateSubject.Of(asker)?.NodeId ?? ""), ManagersJson.Default.ManagersView));
-        app.MapMethods(route.Path, [route.Method], context =>
+    public static ApiRoute For(NodeContext local, ManagerPart? manager, ManagerDirectory directory) =>
+        NodeToNodeApi.ManagersView.Answer(call =>
         {
-            if (manager is { Store.IsEmbedded: true } && context.Connection is { ClientCertificate: { } caller, RemoteIpAddress: { } from }
-                && CertificateSubject.Of(caller)?.Role == NodeRole.Manager)
+            if (call.Context.Connection is not { ClientCertificate: { } certificate, RemoteIpAddress: { } from })
+                throw Refuse.Forbidden(call.By, "this request requires a cluster client certificate", "join the cluster first");
+            var asker = CertificateSubject.Of(certificate);
+            if (manager is { Store.IsEmbedded: true } && asker?.Role == NodeRole.Manager)
                 directory.NoteCaller(from);
-            return RequestHandler.HandleAsync(context, route, new ApiServices(null));
+            return View(local, manager, asker?.NodeId ?? "");
         });
-    }
 
     private static ManagersView View(NodeContext local, ManagerPart? manager, string askerId)
     {

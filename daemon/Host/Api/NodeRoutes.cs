@@ -41,13 +41,13 @@ internal static class NodeRoutes
                 call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
         }),
         DaemonApi.Reload.Answer(call => daemon.ReloadAsync(call.Aborted)),
-        DaemonApi.Backup.Answer(call => daemon.RequireManager().BackupAsync(call.Query("file"), call.Aborted)),
+        DaemonApi.Backup.Answer(call => daemon.RequireManager().Recovery.BackupAsync(call.Query("file"), call.Aborted)),
         DaemonApi.Restore.Answer((call, request) =>
         {
             call.Audit.Detail = $"{(request.DryRun ? "dry run of " : "")}file {request.File}";
             return daemon.RestoreAsync(request, call.Aborted);
         }),
-        DaemonApi.Recover.Answer((call, request) => daemon.RequireManager().RecoverAsync(request, call.Aborted)),
+        DaemonApi.Recover.Answer((call, request) => daemon.RequireManager().Recovery.RecoverAsync(request, call.Aborted)),
         DaemonApi.Attach.Answer((call, request) => daemon.Services.Runtimes.Attachments.AttachAsync(
                 request, call.Aborted, call.Context.Features.Get<LocalCallerFeature>()?.Pid))
             .After(_ => daemon.RequireMember()),

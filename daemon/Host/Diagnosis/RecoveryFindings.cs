@@ -7,7 +7,6 @@ using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
-using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -105,10 +104,10 @@ internal sealed class RecoveryFindings(
         return DoctorChecks.StoreUnavailable.Found(Name, $"this manager has no working store: {disk ?? problem}",
             null, disk is not null ? StateDisk.Remedy(state)
             : joinsAgain ? "repair this node's certificate or membership first"
-            : !own.Store.IsExternal && !RouteAddresses.HostHas(identity.Membership.HostAddress) ? WithoutAddress(own)
+            : !own.Store.IsExternal && !own.Store.Process.HasAddress ? WithoutAddress(own)
             : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot, " +
                 $"or use 'overlaynet restore' with a file from {state}/backups on a host without the store setting"
-            : own.OthersServe ? "the other managers work, and lost or outdated data is rebuilt from them automatically; if this " +
+            : own.Others.Serve ? "the other managers work, and lost or outdated data is rebuilt from them automatically; if this " +
                 $"persists, check {state}/etcd.log and that the etcd ports are open between the managers"
             : !own.IsStuck && (own.Store.Record is not null || Known.Managers.Count() != 1 || own.Store.Trouble.Length == 0)
                 ? "start any manager that is off; if the managers do not recover within a minute, this line names the repair"
@@ -119,7 +118,7 @@ internal sealed class RecoveryFindings(
     {
         const string first = "etcd listens on this node's address, so repair that first";
         var others = string.Join(' ', Known.Managers.Select(node => node.Name).Except([Name]));
-        return own.OthersServe || !own.IsStuck || own.Store.Record is null ? first
+        return own.Others.Serve || !own.IsStuck || own.Store.Record is null ? first
             : $"{first}; to continue at a new address" + (others.Length == 0 ? "" : " if the other managers are lost for good") +
                 $", run: overlaynet recover{(others.Length == 0 ? "" : $" --destroyed {others}")}";
     }

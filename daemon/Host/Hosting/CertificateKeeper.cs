@@ -135,7 +135,8 @@ internal sealed partial class CertificateKeeper(
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         try
         {
-            var (certificate, authorities) = await own.SignOwnAsync(NodeKeys.CreateRequest(key, Identity.Membership.NodeName), stop);
+            var (certificate, authorities) = await own.Recovery.SignOwnAsync(
+                NodeKeys.CreateRequest(key, Identity.Membership.NodeName), stop);
             NodeIdentity.ReplaceAuthorities(state, authorities).Dispose();
             Use(certificate, key);
             SigningFailure = null;

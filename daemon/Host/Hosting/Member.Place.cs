@@ -29,7 +29,7 @@ internal sealed partial class Member
         if (!(Registry?.Current ?? Agent.Follower.Current).Nodes.TryGetValue(membership.NodeId, out var self))
             return;
         // A manager that has the registry to itself cannot reach it at an address that is gone; nor is there anybody to ask.
-        var isAlone = _manager?.Store is { Switch: not null, Etcd: null, IsExternal: false };
+        var isAlone = Manager?.Store is { Switch: not null, Etcd: null, IsExternal: false };
         if (isAlone && here.Address is { } address && !address.Equals(self.Address))
             self = (await Registry!.Nodes.RegisterAsync(self with { Address = address }, self.Name, _loops.Stopping)).Value;
         self = self with { LocalAddress = self.Address.Equals(here.Address) ? here.LocalAddress : membership.LocalAddress };
@@ -43,7 +43,7 @@ internal sealed partial class Member
     /// <summary>Takes the name and the address that the registry has for this node by now.</summary>
     private async Task MoveAsync(Node self)
     {
-        await _identityGate.WaitAsync(_loops.Stopping);
+        await Role.Gate.WaitAsync(_loops.Stopping);
         var before = _identity.Current.Membership;
         try
         {
@@ -55,7 +55,7 @@ internal sealed partial class Member
         }
         finally
         {
-            _identityGate.Release();
+            Role.Gate.Release();
         }
         Local.Membership = _identity.Current.Membership;
         Log.Moved(_loggers.CreateLogger<Member>(), self.Name, self.Address, before.NodeName, before.Address);

@@ -50,8 +50,7 @@ internal sealed partial class Member : IAsyncDisposable
     private WebApplication? _remote;
     private string? _notListening;
     private long _listenedAt;
-    private ManagerPart? _manager;
-    private readonly SemaphoreSlim _identityGate = new(1, 1);
+    private readonly TlsTransport _transport;
     private readonly CertificateKeeper _certificates;
 
     private Member(DaemonOptions options, NodeIdentity identity, EventLog events, EventLog audit, TimeProvider time, ILoggerFactory loggers)
@@ -61,15 +60,16 @@ internal sealed partial class Member : IAsyncDisposable
         (_events, _audit) = (events, audit);
         _time = time;
         _loggers = loggers;
-        _http = new HttpClient(ClusterTls.CreateHandler(() => _identity.Current)) { Timeout = Timeout.InfiniteTimeSpan };
-        _nodeHttp = new HttpClient(ClusterTls.CreatePeerHandler(_identity)) { Timeout = Timeout.InfiniteTimeSpan };
+        _transport = new TlsTransport(_identity);
+        _http = new HttpClient(_transport.ToManagers()) { Timeout = Timeout.InfiniteTimeSpan };
+        _nodeHttp = new HttpClient(_transport.ToMembers()) { Timeout = Timeout.InfiniteTimeSpan };
         _refusals = new RepeatFilter(time);
-        _nodeProbe = new NodeProbe(_identity);
+        _nodeProbe = new NodeProbe(_identity, _transport, time);
         _loops = new LoopGroup(time);
         _captures = new CaptureStream(options.Socket, options.State);
         _host = new HostExamination(options.Socket, options.State, time);
         _probes = new ProbeAgents(options.Socket, options.State, time);
-        _directory = new ManagerDirectory(options, _identity, () => Agent!.Follower.Committed, time);
+        _directory = new ManagerDirectory(options, _identity, _transport, () => Agent!.Follower.Committed, time);
         var selector = new ManagerSelector(_directory.Managers, identity.Membership.NodeId, Own, time);
         var session = new OwnSession(options.State, time, loggers.CreateLogger<OwnSession>());
         _place = new OwnPlace(options.State, options.NodeName, options.NodeAddress, time, options.AdvertiseAddress);
@@ -80,13 +80,10 @@ internal sealed partial class Member : IAsyncDisposable
         Reports = new MemberReports(this, options);
         Consul = new ConsulRuntime(Integrations, options, time);
         Agent.Follower.Twin = () => Registry?.Current;
-        Agent.Composer.Trust = () => new NodeTrust(TrustInEffect, _identity.Current.Issuer);
-        Agent.Composer.StoreState = () => _manager is not { } manager ? null
-            : manager.StoreProblem is not null ? ManagerStores.Closed
-            : manager.Store.IsExternal ? ManagerStores.External
-            : null;
+        Role = new MemberRole(options.State, _identity, Local, client, Agent.Heartbeat, loggers.CreateLogger<Member>());
+        (Agent.Composer.Trust, Agent.Composer.StoreState) = (() => Role.Trust, () => Role.StoreState);
         _certificates = new CertificateKeeper(
-            options.State, _identity, _identityGate, Local, client, () => _manager, loggers.CreateLogger<Member>());
+            options.State, _identity, Role.Gate, Local, client, () => Manager, loggers.CreateLogger<Member>());
         Agent.Heartbeat.Answered += _certificates.Heard;
         _copy = new ManagerApiServices(null, null, null)
         {
@@ -95,8 +92,8 @@ internal sealed partial class Member : IAsyncDisposable
             Flows = Agent.Plane.ReadFlows,
             HealthViews = Agent.Health,
             PeerRoutes = () => Agent.PeerProber.Routes,
-            Observe = new ManagersNode(Agent).Observe,
-            Starting = () => _manager is not { } manager ? "this node is not a manager"
+            Observe = new DataNode(Agent).Observe,
+            Starting = () => Manager is not { } manager ? "this node is not a manager"
                 : manager.Store.Trouble is { Length: > 0 } trouble ? trouble
                 : "the manager is still opening the cluster database",
             Audit = audit,
@@ -106,15 +103,17 @@ internal sealed partial class Member : IAsyncDisposable
     }
 
     /// <summary>Null on a worker, and on a manager whose store is not open.</summary>
-    public ClusterRegistry? Registry => _manager?.Registry;
+    public ClusterRegistry? Registry => Manager?.Registry;
 
     /// <summary>Null on a worker.</summary>
-    public ManagerPart? Manager => _manager;
+    public ManagerPart? Manager => Role.Manager;
+
+    public MemberRole Role { get; }
 
     public ProjectInventory Projects { get; }
 
     /// <summary>What the registry's routes work on: the registry itself, or the agent's copy.</summary>
-    public ManagerApiServices Services => _manager is null ? _copy with { Starting = null } : _manager.Services ?? _copy;
+    public ManagerApiServices Services => Manager is null ? _copy with { Starting = null } : Manager.Services ?? _copy;
 
     public NodeAgent Agent { get; }
     public NodeContext Local => Agent.Local;
@@ -124,9 +123,7 @@ internal sealed partial class Member : IAsyncDisposable
     public NodeIdentity Identity => _identity.Current;
 
     public RecoveryFindings Recovery =>
-        new(Local, Agent.Heartbeat, Agent.Registry.Session, Identity, _directory, _manager, _certificates.SigningFailure);
-
-    private bool IsConnected => Agent is { Heartbeat.Trouble: null, Follower: { Stale: false, IsFollowing: true } };
+        new(Local, Agent.Heartbeat, Agent.Registry.Session, Identity, _directory, Manager, _certificates.SigningFailure);
 
     /// <summary>To managers, with this node's certificate of the moment.</summary>
     public HttpClient Http => _http;
@@ -143,7 +140,7 @@ internal sealed partial class Member : IAsyncDisposable
     public ConsulRuntime Consul { get; }
 
     /// <param name="store">An SQLite store that is open already.</param>
-    public static async Task<Member> StartAsync(DaemonOptions options, NodeIdentity identity, SqliteStore? store, EventLog events,
+    public static async Task<Member> StartAsync(DaemonOptions options, NodeIdentity identity, IEmbeddedStore? store, EventLog events,
         EventLog audit, TimeProvider time, ILoggerFactory loggers)
     {
         var member = new Member(options, identity, events, audit, time, loggers);
@@ -164,8 +161,8 @@ internal sealed partial class Member : IAsyncDisposable
                 : DockerRuntime.Start(options, member.Integrations, member.NodeHttp, time, loggers);
             member._loops.Start(
                 new Loop("role", member.FollowRoleAsync) { WakeOn = () => [member.Agent.Follower.Changed] },
-                member._certificates.Watch(() => member.IsConnected),
-                member._directory.Watch(member._nodeProbe, () => member.IsConnected,
+                member._certificates.Watch(() => member.Role.IsConnected),
+                member._directory.Watch(member._nodeProbe, () => member.Role.IsConnected,
                     node => member.Registry?.Heartbeats.Silence(node.Id) > ManagerPeers.Fresh));
             return member;
         }
@@ -187,7 +184,7 @@ internal sealed partial class Member : IAsyncDisposable
                 $"this node is already a member of cluster {membership.ClusterId}, and the value is not a join token",
                 "to join that cluster again, copy the whole token that 'overlaynet token show' prints on a manager");
         membership.RefuseOther(request.NodeName, request.Address, request.AdvertiseAddress);
-        await _identityGate.WaitAsync(cancel);
+        await Role.Gate.WaitAsync(cancel);
         try
         {
             _certificates.Rejoined(await JoinClient.JoinAsync(_options.State, token, host, new JoinDetails
@@ -204,34 +201,18 @@ internal sealed partial class Member : IAsyncDisposable
         }
         finally
         {
-            _identityGate.Release();
+            Role.Gate.Release();
         }
         Local.Membership = Identity.Membership;
         _directory.PointTo(Identity.Membership.Managers);
         Agent.Heartbeat.Wake();
         _events.Append("node", "rejoin", membership.NodeName, $"joined the cluster again through {host}");
         // So that the operator's next command finds the node connected, and in its role.
-        bool IsSettled() => IsConnected
+        bool IsSettled() => Role.IsConnected
             && Agent.Follower.Committed.Nodes.GetValueOrDefault(membership.NodeId)?.Role == Local.Membership.Role
             && _certificates.LastAnswer is { MustReport: not true } answer && Agent.Follower.Committed.Revision >= answer.Revision;
         for (var begun = _time.GetTimestamp(); !IsSettled() && _time.GetElapsedTime(begun) < RejoinTimeout;)
             await Task.Delay(Look / 10, _time, cancel);
-    }
-
-    /// <summary>Gives up this node's store for <c>leave</c>.</summary>
-    /// <param name="force">Also if the other managers still need it, with a backup.</param>
-    /// <returns>False: they still need it, and nothing has changed.</returns>
-    public async Task<bool> TryLeaveStoreAsync(bool force, CancellationToken cancel)
-    {
-        await _identityGate.WaitAsync(cancel);
-        try
-        {
-            return await TryRemoveManagerAsync("leave", force, cancel);
-        }
-        finally
-        {
-            _identityGate.Release();
-        }
     }
 
     public async ValueTask DisposeAsync()
@@ -246,15 +227,15 @@ internal sealed partial class Member : IAsyncDisposable
         _http.Dispose();
         _nodeHttp.Dispose();
         await StopListenerAsync();
-        if (_manager is not null)
-            await _manager.DisposeAsync();
+        if (Manager is not null)
+            await Manager.DisposeAsync();
         _identity.Dispose();
     }
 
     private Uri? Own() =>
-        _manager?.Registry is null ? null : new HostPort(_identity.Current.Membership.Address.ToString(), _options.ApiPort).ToUri();
+        Manager?.Registry is null ? null : new HostPort(_identity.Current.Membership.Address.ToString(), _options.ApiPort).ToUri();
 
-    private async Task StartManagerAsync(SqliteStore? store)
+    private async Task StartManagerAsync(IEmbeddedStore? store)
     {
         // A copy of a manager would serve a registry of its own, or be a member of the store twice.
         if (store is null && await IsElsewhereAsync())
@@ -262,8 +243,13 @@ internal sealed partial class Member : IAsyncDisposable
             Log.ManagerElsewhere(_loggers.CreateLogger<Member>(), _identity.Current.Membership.Address);
             return;
         }
-        var manager = new ManagerPart(_options, _identity, new ManagersNode(Agent), _directory, _events, _audit, _time, _loggers);
-        _manager = manager;
+        var host = new ManagerHost(_transport, new EtcdHost(_options, _identity, _time), new SqliteFiles(_time, _loggers), _time, _loggers);
+        var duties = new ManagerDuties(_options, Local.Membership.NodeId, new DataNode(Agent), _events, _time, _loggers);
+        var manager = new ManagerPart(_options, _identity, new ManagersNode(Agent.Follower, Agent.Registry), _directory, _events, host)
+        {
+            StartDuties = (services, loops) => duties.Start(services with { Audit = _audit }, loops),
+        };
+        Role.Manager = manager;
         await manager.StartAsync(store);
         await StartListenerAsync();
     }
@@ -281,14 +267,14 @@ internal sealed partial class Member : IAsyncDisposable
             await ListenAsync(remote =>
             {
                 // Other nodes take whoever has a manager's certificate for a manager, and try the next one only after a 503.
-                if (_manager is not null || CertificateSubject.Of(Identity.Certificate)?.Role == NodeRole.Manager)
-                    ManagerApi.Map(remote, () => _manager?.Services ?? _copy);
+                if (Manager is not null || CertificateSubject.Of(Identity.Certificate)?.Role == NodeRole.Manager)
+                    ManagerApi.Map(remote, () => Manager?.Services ?? _copy);
             });
             if (_notListening is not null)
                 Log.Listening(_loggers.CreateLogger<Member>(), _identity.Current.Membership.HostAddress, _options.ApiPort);
             _notListening = null;
         }
-        catch (Exception e) when ((e is IOException or System.Net.Sockets.SocketException) && (_manager is null || !HasAddress()))
+        catch (Exception e) when ((e is IOException or System.Net.Sockets.SocketException) && (Manager is null || !HasAddress()))
         {
             if (_notListening != e.Reason())
                 Log.NotListening(_loggers.CreateLogger<Member>(), _identity.Current.Membership.HostAddress, _options.ApiPort, e.Reason());
@@ -303,7 +289,7 @@ internal sealed partial class Member : IAsyncDisposable
             _identity.Current.Membership.HostAddress, _options.ApiPort,
             listen => new HandshakeQueue(_time).UseHttps(listen, ClusterTls.CreateServer(_identity, RefusedCertificate))));
         map(_remote);
-        ManagersViewRoute.Map(_remote, Local, _manager, _directory);
+        ManagersViewRoute.For(Local, Manager, _directory).Map(_remote, () => new ApiServices(null));
         RemoteDiagnosisRoutes.Map(_remote, () => Services with { Starting = null }, Local, _captures, _paths, _host, _probes);
         TrafficRoutes.Map(_remote, () => Services with { Starting = null }, Local, Agent.Plane);
         NodeToNodeApi.Backends.Answer(_ => Agent.Probes.OwnBackends()).Map(_remote, () => Services with { Starting = null });
@@ -323,8 +309,6 @@ internal sealed partial class Member : IAsyncDisposable
         await remote.DisposeAsync();
     }
 
-    /// <summary>The registry decides what this node is: promoted, it gets a certificate and a place in the store; demoted, it gives both
-    /// up.</summary>
     private async Task<TimeSpan> FollowRoleAsync(CancellationToken stop)
     {
         try
@@ -333,15 +317,15 @@ internal sealed partial class Member : IAsyncDisposable
             if (Agent.Registry.Session is { IsCopy: true })
                 Agent.ReleaseVips();
             await FollowPlaceAsync();
-            var membership = _identity.Current.Membership;
-            if (IsRemovedManager)
-                await EndRemovedManagerAsync();
-            // What an earlier run had on disk may be from before the last change of the role.
-            else if (Agent.Follower.SinceContact is not null && !Agent.Follower.Stale && !Agent.Heartbeat.IsNodeRemoved
-                && Agent.Follower.Current.Nodes.TryGetValue(membership.NodeId, out var self) && self.Role != membership.Role)
-                await TakeRoleAsync(self.Role);
+            if (await Role.FollowAsync(stop) is { } role)
+            {
+                await StopListenerAsync();
+                await (role == NodeRole.Manager ? StartManagerAsync(null) : StartListenerAsync());
+            }
             else if (_remote is null && _time.GetElapsedTime(_listenedAt) >= ListenRetry)
+            {
                 await StartListenerAsync();
+            }
             return Look;
         }
         catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or CryptographicException)
@@ -351,81 +335,6 @@ internal sealed partial class Member : IAsyncDisposable
             return TimeSpan.Zero;
         }
     }
-
-    private async Task TakeRoleAsync(NodeRole role)
-    {
-        var membership = _identity.Current.Membership;
-        await _identityGate.WaitAsync(_loops.Stopping);
-        try
-        {
-            using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-            var answer = await Agent.Registry.CertificateAsync(membership.NodeId, NodeKeys.CreateRequest(key, membership.NodeName),
-                _loops.Stopping);
-            if (answer.Role != role || (role == NodeRole.Worker && !await TryRemoveManagerAsync("demotion", force: false, _loops.Stopping)))
-                return;
-            _identity.Replace(NodeIdentity.Replace(_options.State, membership with { Role = role }, answer.Certificate, key));
-        }
-        finally
-        {
-            _identityGate.Release();
-        }
-        Local.Membership = _identity.Current.Membership;
-        Log.Role(_loggers.CreateLogger<Member>(), role);
-        _events.Append("node", role == NodeRole.Manager ? "promote" : "demote", membership.NodeName,
-            "the node's daemon has switched to its new role (manager or worker)");
-        await StopListenerAsync();
-        if (role == NodeRole.Manager)
-            await StartManagerAsync(null);
-        else
-            await StartListenerAsync();
-    }
-
-    /// <summary>Its certificate still opens the other managers' etcd, from which it would keep reading every change.</summary>
-    private bool IsRemovedManager => _manager is { } manager && Agent.Heartbeat.Rejection is { Code: not ErrorCodes.NodeUnadmitted }
-        && (manager.StoreProblem is not null || manager.Registry?.Current.Nodes.ContainsKey(Identity.Membership.NodeId) == false);
-
-    private async Task EndRemovedManagerAsync()
-    {
-        await _identityGate.WaitAsync(_loops.Stopping);
-        try
-        {
-            if (!await TryRemoveManagerAsync("removal", force: false, _loops.Stopping))
-                return;
-            using var key = Identity.Certificate.GetECDsaPrivateKey()!;
-            _identity.Replace(NodeIdentity.Replace(_options.State, Identity.Membership with { Role = NodeRole.Worker },
-                Identity.Certificate.ExportCertificatePem(), key));
-        }
-        finally
-        {
-            _identityGate.Release();
-        }
-        Local.Membership = Identity.Membership;
-        await StopListenerAsync();
-    }
-
-    /// <summary>The caller holds the identity gate.</summary>
-    /// <param name="occasion">Names the backup, if one is needed.</param>
-    /// <returns>False: the other managers still need this node's store.</returns>
-    private async Task<bool> TryRemoveManagerAsync(string occasion, bool force, CancellationToken cancel)
-    {
-        if (_manager is not { } manager)
-            return true;
-        // A copy of a manager's host has the name of the original's etcd member, and must not remove that.
-        var disposal = Agent.Registry.Session is { IsCopy: true }
-            ? StoreDisposal.BackUpAndDelete
-            : await manager.DecideDisposalAsync(cancel);
-        if (disposal == StoreDisposal.Keep && !force)
-            return false;
-        _manager = null;
-        await manager.RemoveAsync(disposal == StoreDisposal.Delete ? null : occasion);
-        return true;
-    }
-
-    /// <summary>The CAs that all of this node trusts: its etcd has them from its start.</summary>
-    private string TrustInEffect =>
-        _manager?.Store is { Record: not null, Process.Running: not null } store && store.Process.Trust != _identity.Current.TrustHash
-            ? store.Process.Trust
-            : _identity.Current.TrustHash;
 
     private void RefusedCertificate(X509Certificate2 certificate, string why)
     {
@@ -456,9 +365,6 @@ internal sealed partial class Member : IAsyncDisposable
             "this node's name or address changed to {Name} at {Address}; it was {FormerName} at {FormerAddress}")]
         public static partial void Moved(ILogger logger, string name, System.Net.IPAddress address, string formerName,
             System.Net.IPAddress formerAddress);
-
-        [LoggerMessage(1, LogLevel.Information, "this node is now a {Role}")]
-        public static partial void Role(ILogger logger, NodeRole role);
 
         [LoggerMessage(2, LogLevel.Warning, "this node could not switch to its new role yet: {Reason}")]
         public static partial void RoleNotTaken(ILogger logger, string reason);

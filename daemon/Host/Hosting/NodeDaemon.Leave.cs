@@ -59,7 +59,7 @@ internal sealed partial class NodeDaemon
     private async Task LeaveStoreAsync(Member member, bool force, CancellationToken cancellation)
     {
         var started = time.GetTimestamp();
-        while (!await member.TryLeaveStoreAsync(force, cancellation))
+        while (!await member.Role.TryLeaveStoreAsync(force, cancellation))
         {
             if (time.GetElapsedTime(started) > HandoverTimeout)
                 throw Refuse.Unavailable("this node was removed from the cluster, but keeps its store, because the other managers " +

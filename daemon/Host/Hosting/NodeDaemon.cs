@@ -49,6 +49,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
 
     private StoreArchive Archive => new(options.State, time, _logger);
 
+    private SqliteFiles Databases => new(time, loggers);
+
     private OptionalListeners Listeners => field ??= new OptionalListeners(options, this, () => _member, time, loggers);
 
     /// <summary>Starts what the state directory says this node is.</summary>
@@ -143,7 +145,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             ThrowIfMember();
             IRegistryStore store = ExternalStore.IsUsed(options)
                 ? await CreateExternalAsync(cancellation)
-                : SqliteStore.Open(SqliteOptions());
+                : Databases.Open(Path.Combine(options.State, StoreFiles.DatabaseFile));
             NodeIdentity identity;
             try
             {
@@ -160,7 +162,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
                 await store.DisposeAsync();
                 throw;
             }
-            if (store is SqliteStore embedded)
+            if (store is IEmbeddedStore embedded)
             {
                 Archive.KeepFiles("etcd-*", StoreRecord.FileName);
                 await StartMemberAsync(identity, embedded);
@@ -237,7 +239,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     public async Task<StepsReport> RestoreAsync(RestoreRequest request, CancellationToken cancellation)
     {
         if (_member is not null)
-            return await RequireManager().RestoreAsync(request, cancellation);
+            return await RequireManager().Recovery.RestoreAsync(request, cancellation);
         await _membershipGate.WaitAsync(cancellation);
         try
         {
@@ -248,8 +250,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             if (request.DryRun)
                 return preview;
             // A host that has lost its identity may still have a store.
-            Archive.KeepFiles(ManagerStore.DatabaseFile + "*", "etcd-*", StoreRecord.FileName);
-            var restored = await FirstRestore.RunAsync(options, prepared, SqliteOptions(), time, cancellation);
+            Archive.KeepFiles(StoreFiles.DatabaseFile + "*", "etcd-*", StoreRecord.FileName);
+            var restored = await FirstRestore.RunAsync(options, prepared, Databases, time, cancellation);
             await StartMemberAsync(restored.Identity, restored.Store);
             return preview with
             {
@@ -326,7 +328,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         }
     }
 
-    private async Task StartMemberAsync(NodeIdentity identity, SqliteStore? store)
+    private async Task StartMemberAsync(NodeIdentity identity, IEmbeddedStore? store)
     {
         var membership = identity.Membership;
         _events ??= EventLog.Open(options.State, membership.NodeName, time);
@@ -334,13 +336,6 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         _member = await Member.StartAsync(options, identity, store, _events, _audit, time, loggers);
         _events.Append("daemon", "start", membership.NodeName, $"version {Protocol.Release}, pid {Environment.ProcessId}");
     }
-
-    private SqliteStoreOptions SqliteOptions() => new()
-    {
-        Path = Path.Combine(options.State, ManagerStore.DatabaseFile),
-        Time = time,
-        Logger = loggers.CreateLogger<SqliteStore>(),
-    };
 
     /// <summary>A socket file may be left over, or belong to a living daemon with another state directory: only asking tells.</summary>
     private void ThrowIfSocketAnswers()

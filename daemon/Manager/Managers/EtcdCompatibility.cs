@@ -29,7 +29,7 @@ internal static class EtcdCompatibility
     {
         // This host's etcd will found the cluster.
         if (store.Etcd is not { } etcd)
-            return await EtcdProgram.VersionAsync();
+            return await store.Process.VersionAsync();
         try
         {
             return (await EtcdMembers.ListAsync(etcd, cancel)).Min(member => Parse(member.Status?.Version));

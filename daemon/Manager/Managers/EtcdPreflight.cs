@@ -88,7 +88,7 @@ internal sealed class EtcdPreflight(DaemonOptions options, TimeProvider time)
             var process = new EtcdProcess(() => scratch.Place with { Quota = options.StoreQuota });
             await process.StartAsync(StoreRecord.NewCluster(scratch.Place, incarnation: 0));
             await using var client = new EtcdClient(scratch.ClientOptions);
-            await process.WaitUntilServingAsync(client, time, cancel);
+            await LocalMember.WaitUntilServingAsync(client, () => process.Running is null ? process.Log.ExitReason() : null, time, cancel);
         }
         finally
         {

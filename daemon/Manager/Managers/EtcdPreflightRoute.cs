@@ -30,9 +30,9 @@ internal static class EtcdPreflightRoute
     /// <summary>A node that is unreachable or runs an earlier release passes: it gets a vote only once its etcd has caught up.</summary>
     /// <returns>The version of its etcd; null: unknown.</returns>
     /// <exception cref="RegistryException">409: the node cannot run etcd.</exception>
-    public static async Task<string?> RequireAsync(Node node, IdentityHolder identity, CancellationToken cancel)
+    public static async Task<string?> RequireAsync(Node node, INodeTransport transport, CancellationToken cancel)
     {
-        using var http = new HttpClient(ClusterTls.CreatePeerHandler(identity))
+        using var http = new HttpClient(transport.ToMembers())
         {
             Timeout = AnswerTimeout,
             MaxResponseContentBufferSize = 1 << 16,

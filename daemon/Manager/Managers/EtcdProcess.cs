@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Text;
+using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
@@ -15,6 +15,9 @@ namespace OverlayNet.Daemon.Managers;
 public sealed record EtcdPlace(string State, string Name, IPAddress Address, int ClientPort, int PeerPort, long Quota = 4L << 30,
     IPAddress? LocalAddress = null)
 {
+    public static EtcdPlace Of(DaemonOptions options, Membership self) =>
+        new(options.State, self.NodeId, self.Address, options.EtcdClientPort, options.EtcdPeerPort, options.StoreQuota, self.LocalAddress);
+
     /// <summary>With the address to listen on, which differs behind a 1:1 NAT.</summary>
     public EtcdPlace OnHost() => this with { Address = LocalAddress ?? Address };
 
@@ -48,34 +51,12 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
 {
     private const string PidFile = "etcd.pid", LogFile = "etcd.log", TrustFile = "etcd.trust";
     private const string DataFlag = "--data-dir";
-    private const int MaxCrashes = 3;
     private static readonly TimeSpan StopGrace = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(20), PollInterval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>What every etcd gets in its environment: 3.4 refuses to start on arm64 without it.</summary>
     internal static readonly (string, string)[] Variables = [("ETCD_UNSUPPORTED_ARCH", "arm64")];
 
-    private static readonly TimeSpan StableAfter = TimeSpan.FromSeconds(20);
-
-    // Starts since etcd last ran for a while, or was stopped on purpose.
-    private int _starts;
-    private long _startedAt;
-
     public EtcdLog Log { get; } = new(Path.Combine(currentPlace().State, LogFile));
-
-    /// <summary>It has exited by itself after each of its last few starts.</summary>
-    public bool KeepsCrashing => _starts >= MaxCrashes && Running is null;
-
-    /// <summary>It has been started again and again, and has not run for long since.</summary>
-    public bool IsUnstable => _starts > MaxCrashes || KeepsCrashing;
-
-    /// <summary>Rotates the log, and notes when etcd has run for a while. Call it about once a second.</summary>
-    public void Tend()
-    {
-        if (_starts > 0 && Stopwatch.GetElapsedTime(_startedAt) > StableAfter && Running is not null)
-            _starts = 0;
-        Log.Rotate();
-    }
 
     /// <summary>The process that is recorded and lives; null: none.</summary>
     public int? Running
@@ -116,31 +97,10 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
         }
         var anySource = EtcdProgram.AnyPeerSourceFlag(await EtcdProgram.RequireAsync());
         var log = Path.Combine(currentPlace().State, LogFile);
-        (_starts, _startedAt) = (_starts + 1, Stopwatch.GetTimestamp());
         FileOps.CreateDirectory(data, FileOps.PrivateDirectory);
         FileOps.Write(Path.Combine(currentPlace().State, TrustFile),
             TrustBundle.Hash(TrustBundle.Parse(File.ReadAllText(currentPlace().AuthorityFile))), FileOps.Private);
         Remember(Launcher.StartDetached(Tool.Etcd, Flags(record).Append(anySource), log, Variables));
-    }
-
-    /// <exception cref="RegistryStoreException">etcd exited, or did not answer in time.</exception>
-    internal async Task WaitUntilServingAsync(EtcdClient client, TimeProvider time, CancellationToken cancel)
-    {
-        var started = time.GetTimestamp();
-        while (true)
-        {
-            try
-            {
-                await client.StatusAsync(new Uri(currentPlace().ClientUrl), cancel);
-                return;
-            }
-            catch (GrpcException e) when (time.GetElapsedTime(started) < StartTimeout)
-            {
-                if (Running is null)
-                    throw new RegistryStoreException($"etcd exited: {Log.ExitReason()}", e);
-                await Task.Delay(PollInterval, time, cancel);
-            }
-        }
     }
 
     /// <summary>The CAs it trusts (<see cref="TrustBundle.Hash"/>): those there were when it was started, since it reads its own
@@ -165,7 +125,6 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
     {
         foreach (var pid in All().Select(process => process.Pid).Union(Running is { } known ? [known] : []).ToList())
             await ProcessTable.StopAsync(pid, StopGrace);
-        _starts = 0;
         File.Delete(Path.Combine(currentPlace().State, PidFile));
     }
 
@@ -180,7 +139,7 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
         "--auto-compaction-mode", "periodic", "--auto-compaction-retention", "1h", "--quota-backend-bytes",
         currentPlace().Quota.ToString(CultureInfo.InvariantCulture),
         "--max-txn-ops", EtcdStore.MaxOperations.ToString(CultureInfo.InvariantCulture),
-        // Lets a learner join while a voter is down, which then need not be removed first. ManagerStore checks every removal itself.
+        // Lets a learner join while a voter is down, which then need not be removed first. EtcdUpkeep checks every removal itself.
         "--strict-reconfig-check=false",
         "--logger", "zap", "--log-outputs", "stderr", "--log-level", "warn",
     ];

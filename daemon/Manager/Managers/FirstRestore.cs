@@ -15,7 +15,7 @@ internal static class FirstRestore
 {
     private const int MaxProbedNodes = 64;
 
-    public sealed record Result(NodeIdentity Identity, SqliteStore Store, IReadOnlyList<string> Steps);
+    public sealed record Result(NodeIdentity Identity, IEmbeddedStore Store, IReadOnlyList<string> Steps);
 
     /// <param name="Before">The registry in the backup.</param>
     /// <param name="Node">What this host becomes.</param>
@@ -26,7 +26,7 @@ internal static class FirstRestore
     public static Prepared Prepare(DaemonOptions options, RestoreRequest request, TimeProvider time)
     {
         ExternalStore.RefuseRestore(options);
-        var (backup, before) = ManagerPart.LoadBackup(request.File);
+        var (backup, before) = RegistryRecovery.LoadBackup(request.File);
         var name = Names.Label("nodeName", request.NodeName ?? options.NodeName);
         var own = request.Address ?? options.NodeAddress ?? before.Find(Kinds.Node, name).Value?.HostAddress
             ?? throw Refuse.Invalid("invalid-address", "address", null, "cannot determine the address at which other nodes reach this host",
@@ -70,12 +70,12 @@ internal static class FirstRestore
     }
 
     public static async Task<Result> RunAsync(
-        DaemonOptions options, Prepared prepared, SqliteStoreOptions store, TimeProvider time, CancellationToken cancel)
+        DaemonOptions options, Prepared prepared, IDatabaseFiles databases, TimeProvider time, CancellationToken cancel)
     {
         var (backup, before, node, plan) = prepared;
         var (name, address) = (node.Name, node.Address);
         var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(backup.Header.Incarnation, time.GetUtcNow()));
-        var restored = await CreateAsync(store, identity, plan.Content, cancel);
+        var restored = await CreateAsync(databases, Path.Combine(options.State, StoreFiles.DatabaseFile), identity, plan.Content, cancel);
         var secrets = new ClusterSecrets(restored, time, options.CertificateLife);
         using var authority = await secrets.AuthorityAsync(cancel);
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -106,16 +106,16 @@ internal static class FirstRestore
         ]);
     }
 
-    private static async Task<SqliteStore> CreateAsync(SqliteStoreOptions options, StoreIdentity identity, IReadOnlyList<Put> content,
-        CancellationToken cancel)
+    private static async Task<IEmbeddedStore> CreateAsync(IDatabaseFiles databases, string path, StoreIdentity identity,
+        IReadOnlyList<Put> content, CancellationToken cancel)
     {
         try
         {
-            var whole = options with { Path = options.Path + ManagerStore.RestoredEnding };
-            await (await SqliteStore.CreateAsync(whole, identity, content, cancel)).DisposeAsync();
-            FileOps.Rename(whole.Path, options.Path);
-            SqliteStore.Remove(whole.Path);
-            return SqliteStore.Open(options);
+            var whole = path + StoreFiles.RestoredEnding;
+            await databases.CreateAsync(whole, identity, content, cancel);
+            FileOps.Rename(whole, path);
+            SqliteStore.Remove(whole);
+            return databases.Open(path);
         }
         catch (RegistryStoreException e)
         {

@@ -3,29 +3,27 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Discovery;
-using OverlayNet.Daemon.Federation;
-using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
-using OverlayNet.Vip.Ingress;
 
 namespace OverlayNet.Daemon.Managers;
 
 /// <summary>What a node runs because it is a manager: the store, the registry over it, the listener's services, the talk with the
 /// others.</summary>
-internal sealed partial class ManagerPart : IAsyncDisposable
+internal sealed class ManagerPart : IAsyncDisposable
 {
     private static readonly TimeSpan SupervisePeriod = TimeSpan.FromSeconds(1), StuckAfter = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan OpenRetry = TimeSpan.FromMilliseconds(400);
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
     private readonly IManagersNode _node;
-    private readonly EventLog _events, _audit;
+    private readonly EventLog _events;
+    private readonly ManagerHost _host;
     private readonly TimeProvider _time;
-    private readonly ILoggerFactory _loggers;
     private readonly HttpClient _http;
     private readonly LoopGroup _loops;
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -40,37 +38,33 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private Registry.Store.Etcd.Wire.StatusResponse? _status;
 
     public ManagerPart(DaemonOptions options, IdentityHolder identity, IManagersNode node, ManagerDirectory directory, EventLog events,
-        EventLog audit, TimeProvider time, ILoggerFactory loggers)
+        ManagerHost host)
     {
-        (_directory, _divergence, _servedAt) = (directory, new MemberDivergence(time), time.GetTimestamp());
-        _options = options;
-        _identity = identity;
-        _node = node;
-        _events = events;
-        _audit = audit;
-        _time = time;
-        _loggers = loggers;
-        _http = new HttpClient(ClusterTls.CreateHandler(() => identity.Current)) { Timeout = Timeout.InfiniteTimeSpan };
-        Store = new ManagerStore(options, identity,
-            (request, cancel) => node.JoinStoreAsync(request, _http, MajorityGeneration, cancel), time, loggers)
-        {
-            NewestElsewhere = NewestElsewhere,
-            IsSuperseded = IsSuperseded,
-            KnownManagers = directory.Managers,
-        };
-        _loops = new LoopGroup(time);
-        Health = new HealthSharing(() => Snapshot, NodeId, _http, time, _loops.Stopping);
-        Peers = new ManagerPeers(() => Snapshot, Report, (beats, relayed) => Registry?.Heartbeats.HeardElsewhere(beats, relayed), _http,
-            time);
+        (_options, _identity, _node, _directory, _events, _host) = (options, identity, node, directory, events, host);
+        var (time, clusterId) = (_time = host.Time, identity.Current.Membership.ClusterId);
+        (_divergence, _servedAt, _loops) = (new MemberDivergence(time), time.GetTimestamp(), new LoopGroup(time));
+        _http = new HttpClient(host.Transport.ToManagers()) { Timeout = Timeout.InfiniteTimeSpan };
+        Peers = new ManagerPeers(() => Known, Report, (beats, relayed) => Registry?.Heartbeats.HeardElsewhere(beats, relayed), _http, time);
+        Others = new OtherManagers(clusterId, Peers, directory, node, _http, () => Store!, () => Known);
+        Store = new ManagerStore(options, identity, host, Others);
+        Health = new HealthSharing(() => Known, NodeId, _http, time, _loops.Stopping);
         Propagation = new Propagation(() => Peers.ExchangeSoon(_loops.Stopping), time);
-        Rollback = new RollbackRepair(Store, Peers, time);
+        Rollback = new RollbackRepair(Store, Peers, Others, time);
+        Recovery = new RegistryRecovery(this, options, identity, node, directory, host);
         Backups = new BackupSchedule(
-            options, identity.Current.Membership.ClusterId, cancel => BackupAsync(null, cancel), time, loggers.CreateLogger<ManagerPart>());
+            options, clusterId, cancel => Recovery.BackupAsync(null, cancel), time, host.Loggers.CreateLogger<ManagerPart>());
         Compaction = new CompactionCheck(time);
-        _handover = new StoreHandover(Store, () => Snapshot, () => StoreProblem is not null && OthersServe, time);
+        _handover = new StoreHandover(Store, () => Known, () => StoreProblem is not null && Others.Serve, time);
     }
 
+    /// <summary>Adds to the API's services, and starts what works on them, once the registry is open.</summary>
+    public Func<ManagerApiServices, LoopGroup, ManagerApiServices> StartDuties { get; init; } = (services, _) => services;
+
     public ManagerStore Store { get; }
+
+    public OtherManagers Others { get; }
+
+    public RegistryRecovery Recovery { get; }
 
     public EventLog Events => _events;
 
@@ -94,19 +88,18 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     public string? StoreProblem => Store.Trouble.Length > 0 ? Store.Trouble
         : Registry is null ? "the manager is still opening the cluster database"
         : Store.Etcd?.Client.DeniesWrites == true ? "etcd denies this manager's writes; its user needs readwrite permission on /overlaynet/"
-        : NewerStore() is not null ? "another manager has newer cluster state"
+        : Others.Newer is not null ? "another manager has newer cluster state"
         : Store.IsExternal ? IsWorking ? null : $"the external etcd does not answer: {Store.Etcd?.Client.Trouble}"
         : Store.Record is null ? null
-        : Store.Process.Running is null ? $"etcd exited: {Store.Process.Log.ExitReason()}"
+        : !Store.Process.IsRunning ? $"etcd exited: {Store.Process.ExitReason}"
         : _missedStatuses > 2 ? _status is null ? "etcd does not answer" : "etcd has no contact with a majority of its members"
         : null;
 
     /// <summary>No manager that this one can reach has had a majority for much longer than an election takes.</summary>
     public bool IsStuck => !IsWorking && _time.GetElapsedTime(Volatile.Read(ref _servedAt)) > StuckAfter;
 
-    /// <summary>Another manager serves this registry, or a newer one, with a majority.</summary>
-    public bool OthersServe =>
-        MajorityGeneration() is not null || Serving().Any(other => other.Incarnation >= (Store.Record?.Incarnation ?? 0));
+    /// <inheritdoc cref="ManagerStore.IsWorking"/>
+    public bool IsWorking => Store.IsWorking;
 
     /// <summary>Passes health reports on to the other managers.</summary>
     public HealthSharing Health { get; }
@@ -120,21 +113,21 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     /// <summary>Completes when the registry is up.</summary>
     public Task Ready => _ready.Task;
 
-    private string NodeId => _identity.Current.Membership.NodeId;
+    /// <summary>The registry, or the node's copy until that is open.</summary>
+    public Snapshot Known => Registry?.Current ?? _node.Current;
 
-    private Snapshot Snapshot => Registry?.Current ?? _node.Current;
+    private string NodeId => _identity.Current.Membership.NodeId;
 
     /// <summary>Opens an embedded store before it returns; one of several managers comes up in the background, and the node serves its last
     /// snapshot meanwhile.</summary>
     /// <param name="embedded">An SQLite store that is open already.</param>
-    public async Task StartAsync(SqliteStore? embedded)
+    public async Task StartAsync(IEmbeddedStore? embedded)
     {
         if ((embedded is null && !Store.IsEmbedded) || !await TryOpenEmbeddedAsync(embedded))
         {
             _loops.StartJob("store", "opening the cluster database", async stop =>
             {
-                if (Store.Switch is null)
-                    await Store.OpenAsync(stop);
+                await Store.Opened.WaitAsync(stop);
                 try
                 {
                     await OpenRegistryAsync();
@@ -146,7 +139,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 }
             });
         }
-        _loops.Start(Peers.Watch(NodeId), Loop.Every("store supervision", SupervisePeriod, SuperviseAsync),
+        _loops.Start(Peers.Watch(NodeId), new Loop("store supervision", SuperviseAsync) { IsFixedRate = true },
             Loop.Every("store health", SupervisePeriod, CheckStoreAsync));
     }
 
@@ -172,7 +165,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     /// <summary>The managers and the store's members as they are now.</summary>
     public async Task<ManagersReport> ReportAsync(CancellationToken cancel)
     {
-        var snapshot = Snapshot;
+        var snapshot = Known;
         var self = Report();
         IReadOnlyList<MemberState> members = [];
         if (Store.Etcd is { } etcd)
@@ -194,7 +187,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     {
         if (Store.IsExternal || node.Role == NodeRole.Manager)
             return;
-        var version = EtcdPreflightRoute.RequireAsync(node, _identity, cancel);
+        var version = EtcdPreflightRoute.RequireAsync(node, _host.Transport, cancel);
         await Task.WhenAll(CheckConversionAsync(cancel), version);
         await EtcdCompatibility.RequireAsync(Store, node.Name, await version, cancel);
     }
@@ -208,15 +201,14 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     /// <exception cref="RegistryException">The registry cannot be in etcd, which several managers need.</exception>
     private async Task CheckConversionAsync(CancellationToken cancel)
     {
-        if (Store.Switch?.Current is not SqliteStore sqlite)
+        if (Store.Switch?.Current is not IEmbeddedStore sqlite)
             return;
         var all = await sqlite.RangeAsync("", cancel: cancel);
         if (ObjectSize.Problem(all.Items.Select(item => new Put(item.Key, item.Value))) is { } problem)
             throw Refuse.Conflict("too-large", "registry", null,
                 $"a second manager moves the cluster state into etcd, and an object is too large for etcd: {problem}",
                 "make that object smaller, or remove it");
-        var self = _identity.Current.Membership;
-        await new EtcdPreflight(_options, _time).RequireAsync(self.NodeName, self.HostAddress, cancel);
+        await _host.Etcd.PreflightAsync(cancel);
     }
 
     private async Task StopAsync()
@@ -228,7 +220,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             await registry.DisposeAsync();
     }
 
-    private async Task<bool> TryOpenEmbeddedAsync(SqliteStore? embedded)
+    private async Task<bool> TryOpenEmbeddedAsync(IEmbeddedStore? embedded)
     {
         if (!await Store.TryOpenEmbeddedAsync(embedded))
             return false;
@@ -250,53 +242,32 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         Registry = await ClusterRegistry.StartAsync(store, new ClusterRegistryOptions
         {
             Time = _time,
-            Logger = _loggers.CreateLogger<ClusterRegistry>(),
+            Logger = _host.Loggers.CreateLogger<ClusterRegistry>(),
             Events = _events,
             NodeTimeout = _options.UnmanagedAfter,
             IsStoreShared = Store.IsExternal,
             IsRolledBack = Rollback.IsPending,
-            IsSuperseded = IsSuperseded,
+            IsSuperseded = () => Others.IsSuperseded,
             IsRunningManager = id => id == NodeId || Peers.Reports.Any(report => report.NodeId == id),
         }, _loops.Stopping);
         await TryAsync(() => BeginTimelineAsync(Registry));
         var secrets = new ClusterSecrets(store, _time, _options.CertificateLife);
         if (IsWorking)
             await TryAsync(async () => _trust = await secrets.TrustAsync(_loops.Stopping));
-        var logger = _loggers.CreateLogger<ManagerApiServices>();
-        // A node behind NAT may not reach its own address.
-        var hosts = new HostProber(
-            async (node, stop) => node.Id == NodeId || await HostProber.AnswersAsync(node.Address, node.ApiPort, stop), _time);
-        var health = new HealthController(Registry, hosts, _events, _time, _loggers);
-        health.Start();
-        var hold = new OfferHold(Registry, () => Registry.IsRolledBack, _time);
-        var federation = new PeerFollower(Registry, secrets, hold, NodeId, _time);
-        Volatile.Write(ref _services,
-            new ManagerApiServices(Registry, secrets,
-                new JoinService(Registry, secrets, _events, logger, CheckJoinAsync, needsEtcd: !Store.IsExternal))
-            {
-                Part = this,
-                Removal = new ManagerRemoval(Store, Registry, NodeId, IsServing, _time),
-                Audit = _audit,
-                NoticeLostNode = Rollback.Notice,
-                Health = health,
-                Federation = federation,
-                PassToPeer = federation.PassOnAsync,
-                AdmitPeerChange = hold.AdmitChangeAsync,
-                HealthViews = health,
-                PeerRoutes = () => _node.PeerRoutes,
-                Observe = _node.Observe,
-                Flows = _node.ReadFlows,
-                NewPortHolderFinder = () => _node.IsWitness ? null
-                    : HostSockets.HolderFinder(NodeResolver.Reserved(_options.ResolverAddresses)),
-                Time = _time,
-                Logger = logger,
-            });
+        var logger = _host.Loggers.CreateLogger<ManagerApiServices>();
+        var services = new ManagerApiServices(Registry, secrets,
+            new JoinService(Registry, secrets, _events, logger, CheckJoinAsync, needsEtcd: !Store.IsExternal))
+        {
+            Part = this,
+            Removal = new ManagerRemoval(Store, Registry, NodeId, id => id == NodeId ? IsWorking : Others.IsServing(id), _time),
+            NoticeLostNode = Rollback.Notice,
+            Time = _time,
+            Logger = logger,
+        };
+        Volatile.Write(ref _services, StartDuties(services, _loops));
         _loops.Start(
-            new BackendNames(Registry, NodeId, _node.ResolveAsync, _events.Logger, _time).Loop,
-            new SummaryWriter(Registry, NodeId, _options.HeartbeatInterval, _time).Loop,
-            federation.Loop,
             new LostChanges(Store.Archive, new LostCopy(_options.State), _identity.Current.Membership, _time,
-                _loggers.CreateLogger<ManagerPart>()).Watch(Registry),
+                _host.Loggers.CreateLogger<ManagerPart>()).Watch(Registry),
             Backups.Watch(() => _trust, () => Registry.Current.Incarnation));
         _ready.TrySetResult();
     }
@@ -304,12 +275,11 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     /// <summary>Apart from the supervision, which a rebuild can hold up for a minute.</summary>
     private async Task CheckStoreAsync(CancellationToken stop)
     {
-        if (Store.Switch?.Identity.Incarnation is { } own && NewerStore() is { } newer && newer.Incarnation > own)
-            Rollback.Notice(own, newer);
-        if (IsWorking || OthersServe)
+        Others.Observe();
+        if (IsWorking || Others.Serve)
             Volatile.Write(ref _servedAt, _time.GetTimestamp());
-        if (Store.Record is not null)
-            Supervisor.Guard("store health", "etcd's log", Store.Process.Tend);
+        if (Store.Record is { } record)
+            Supervisor.Guard("store health", "etcd's log", () => Store.Process.Maintain(record));
         if (Store.Etcd is not { } etcd)
             return;
         if (Store.IsExternal)
@@ -319,17 +289,22 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         _missedStatuses = _status is { Leader: not 0 } ? 0 : _missedStatuses + 1;
     }
 
-    private async Task SuperviseAsync(CancellationToken stop)
+    private async Task<TimeSpan> SuperviseAsync(CancellationToken stop)
     {
         await TryAsync(() => Store.RefreshAsync(stop));
         await _divergence.CheckAsync(Store, Registry, _directory.Views, stop);
         var managers = (Registry?.Current.Managers ?? [])
             .Select(node => $"https://{HostPort.Format(node.Address, _options.EtcdPeerPort)}").ToHashSet();
-        var isDiverged = _divergence.IsCertain || (_divergence.IsUnreadable(Store) && Registry is null && OthersServe);
-        await Store.SuperviseAsync(managers, isDiverged, IsTurn, stop);
-        if (Registry is not { } registry || !IsWorking || _divergence.IsSuspected)
-            return;
-        await TryAsync(() => Rollback.BreakTieAsync(registry, Serving(), stop));
+        var isDiverged = _divergence.IsCertain || (_divergence.IsUnreadable(Store) && Registry is null && Others.Serve);
+        await Store.SuperviseAsync(new MemberPlan(managers, isDiverged, IsTurn), stop);
+        if (Registry is { } registry && IsWorking && !_divergence.IsSuspected)
+            await MaintainRegistryAsync(registry, stop);
+        return Store.Switch is null ? OpenRetry : SupervisePeriod;
+    }
+
+    private async Task MaintainRegistryAsync(ClusterRegistry registry, CancellationToken stop)
+    {
+        await TryAsync(() => Rollback.BreakTieAsync(registry, stop));
         await TryAsync(() => Rollback.TakeLostNodesAsync(registry, stop));
         await TryAsync(() => Rollback.TryAsync(registry, [], stop));
         await TryAsync(() => registry.Reports.UpdateConflictsAsync(stop));
@@ -389,41 +364,6 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             // Without a majority, or another manager was faster: looked at again in a second.
         }
     }
-
-    /// <inheritdoc cref="ClusterRegistryOptions.IsSuperseded"/>
-    private bool IsSuperseded() =>
-        NewerStore() is not null || (Store.Switch is { } store && Rollback.NewerThan(store.Identity.Incarnation) is not null);
-
-    /// <summary>The newest store that is served right now and supersedes the one in use; null: there is none.</summary>
-    private ServingStore? NewerStore() => Store.IsExternal ? null : Serving()
-        // While the member is rebuilt, the record already has the other store's token.
-        .Where(other => other.Incarnation > Store.Switch?.Identity.Incarnation && (IsElsewhere(other) || Store.Record?.Incarnation == 0))
-        .MaxBy(other => other.Incarnation);
-
-    private bool IsElsewhere(ServingStore other) => other.Token is null || other.Token != Store.Record?.Token;
-
-    /// <summary>The latest incarnation that a manager serves from another store than this manager's.</summary>
-    private long NewestElsewhere() => Serving().Where(IsElsewhere).Select(other => other.Incarnation).DefaultIfEmpty().Max();
-
-    /// <summary>
-    /// What the other members of this manager's store serve, unless another store is newer. A diverged member may have begun a later
-    /// generation by itself, and must still be rebuilt from them.
-    /// </summary>
-    private long? MajorityGeneration() => Serving().MaxBy(other => other.Incarnation) is { Token: not null } newest
-        && newest.Token == Store.Record?.Token ? newest.Incarnation : null;
-
-    private bool IsServing(string nodeId) => nodeId == NodeId
-        ? IsWorking
-        : Peers.Reports.Any(report => report.NodeId == nodeId && IsServing(report) && report.Revision > 0);
-
-    private bool IsServing(ManagerReport report) =>
-        report.Store == "etcd" && report.ClusterId == _identity.Current.Membership.ClusterId && report.ConfirmedMsAgo is >= 0 and < 3000;
-
-    /// <summary>The stores that other managers serve with a majority.</summary>
-    private IEnumerable<ServingStore> Serving() => Peers.Reports.Where(IsServing)
-        .Select(r => new ServingStore(Snapshot.Nodes.GetValueOrDefault(r.NodeId)?.Name ?? r.NodeId, r.Incarnation, r.StoreToken))
-        .Concat(_directory.Views.Where(view => view.Serving)
-            .Select(view => new ServingStore(view.Node, view.Position.Incarnation, view.StoreToken)));
 
     private ManagerReport Report()
     {

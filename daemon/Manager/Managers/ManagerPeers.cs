@@ -106,7 +106,7 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
 
     private async Task ExchangeAsync(Node node, string ownId, byte[] report, CancellationToken cancel)
     {
-        using var timeout = cancel.WithTimeout(CallTimeout);
+        using var timeout = cancel.WithTimeout(CallTimeout, time);
         try
         {
             using var content = JsonBody.Of(report);

@@ -4,117 +4,106 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
-/// <summary>How a manager asks another for a place in the store.</summary>
-public delegate Task<StoreJoinResponse> StoreJoin(StoreJoinRequest request, CancellationToken cancel);
+/// <summary>What the registry says about the store's members, for one round of supervision.</summary>
+/// <param name="Peers">The peer addresses that belong to managers.</param>
+/// <param name="IsContradicted">See <see cref="MemberDivergence"/>.</param>
+/// <param name="IsTurn">Whether the managers that go first have restarted their members already.</param>
+internal sealed record MemberPlan(IReadOnlyCollection<string> Peers, bool IsContradicted, Func<bool> IsTurn);
 
 /// <summary>
-/// A manager's store through its life: SQLite on the first manager, a supervised member of etcd from the second on; the changes from
-/// one to the other, and from a lost cluster to a new one.
+/// A manager's store: SQLite on the first manager, an etcd member from the second on. It carries out what the <see cref="StoreMachine"/>
+/// decides, and lets one change of the store happen at a time.
 /// </summary>
-/// <remarks>Everything that changes which store counts ends with the replacement of one file (<see cref="StoreRecord"/>).</remarks>
-internal sealed partial class ManagerStore : IAsyncDisposable
+internal sealed class ManagerStore : IAsyncDisposable
 {
-    public const string DatabaseFile = "registry.db";
-    private static readonly TimeSpan PromoteTimeout = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan GatePoll = TimeSpan.FromMilliseconds(200), MaxUnconfirmed = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RereadAfter = TimeSpan.FromSeconds(30);
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
-    private readonly StoreJoin _join;
-    private readonly TimeProvider _time;
-    private readonly ILoggerFactory _loggers;
+    private readonly ManagerHost _host;
+    private readonly IOtherManagers _others;
     private readonly ILogger _logger;
+    private readonly StoreFiles _files;
+    private readonly LocalMember _member;
+    private readonly EtcdUpkeep _upkeep;
+    private readonly StoreReplacement _replacement;
     private readonly SemaphoreSlim _gate = new(1, 1);
-    private readonly EtcdReserve _reserve = new();
-    private CancellationTokenSource _attempt = new();
     private readonly CancellationTokenSource _stop = new();
-    private volatile bool _recovering, _rejoining;
+    private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile StoreState _state = new();
 
-    // Why the database or its record could not be read at the start.
-    private string? _damage;
+    // Ends an attempt to open the store, which can hold the gate for long.
+    private volatile CancellationTokenSource _attempt = new();
 
     // The last attempt to read the member's data from the disk, if it failed.
     private volatile FailedRead? _failedRead;
 
-    public ManagerStore(DaemonOptions options, IdentityHolder identity, StoreJoin join, TimeProvider time, ILoggerFactory loggers)
+    public ManagerStore(DaemonOptions options, IdentityHolder identity, ManagerHost host, IOtherManagers others)
     {
-        _options = options;
-        _identity = identity;
-        _join = join;
-        _time = time;
-        _loggers = loggers;
-        _logger = loggers.CreateLogger<ManagerStore>();
-        Process = new EtcdProcess(() => Place);
-        Archive = new StoreArchive(options.State, time, _logger);
-        try
-        {
-            Record = StoreRecord.Load(options.State);
-        }
-        catch (InvalidDataException e)
-        {
-            Trouble = _damage = e.Message;
-        }
+        (_options, _identity, _host, _others) = (options, identity, host, others);
+        _logger = host.Loggers.CreateLogger<ManagerStore>();
+        _files = new StoreFiles(options.State);
+        _member = new LocalMember(options, identity, host, _logger);
+        _upkeep = new EtcdUpkeep(options, _member, host.Time, _logger);
+        Archive = new StoreArchive(options.State, host.Time, _logger);
+        _replacement = new StoreReplacement(_files, _member, Archive, host, _logger);
+        _files.Load();
+        Trouble = _files.Damage ?? "";
     }
 
-    public EtcdPlace Place => new(_options.State, _identity.Current.Membership.NodeId, _identity.Current.Membership.Address,
-        _options.EtcdClientPort, _options.EtcdPeerPort, _options.StoreQuota, _identity.Current.Membership.LocalAddress);
+    public EtcdPlace Place => _member.Place;
 
-    public EtcdProcess Process { get; }
+    public IEtcdHost Process => _host.Etcd;
 
     public StoreArchive Archive { get; }
 
-    /// <summary>Null: SQLite.</summary>
-    public StoreRecord? Record { get; private set; }
+    /// <inheritdoc cref="StoreFiles.Record"/>
+    public StoreRecord? Record => _files.Record;
 
-    /// <summary>Null until it is open.</summary>
-    public StoreSwitch? Switch { get; private set; }
+    /// <inheritdoc cref="StoreFiles.Switch"/>
+    public StoreSwitch? Switch => _files.Switch;
 
-    public EtcdStore? Etcd => Switch?.Current as EtcdStore;
+    public EtcdStore? Etcd => _files.Etcd;
 
-    /// <summary>The newest incarnation of the registry that another manager works with, a majority behind it; 0: none that is
-    /// known.</summary>
-    public Func<long> NewestElsewhere { get; init; } = () => 0;
+    /// <summary>Completes when <see cref="SuperviseAsync"/> or a replacement has opened the store.</summary>
+    public Task Opened => _opened.Task;
 
-    /// <inheritdoc cref="ClusterRegistryOptions.IsSuperseded"/>
-    public Func<bool> IsSuperseded { get; init; } = () => false;
-
-    /// <summary>The API addresses of the managers, as far as this node knows them.</summary>
-    public Func<IEnumerable<Uri>> KnownManagers { get; init; } = () => [];
+    /// <summary>A majority has been heard of just now.</summary>
+    public bool IsWorking => Switch is { } store && store.SinceConfirmed < TimeSpan.FromSeconds(4);
 
     /// <summary>This manager's etcd member has served before, and its data is neither missing nor damaged.</summary>
-    public bool HasData => Record is { Incarnation: > 0 } record && !IsDataLost(record) && !Process.IsUnstable
+    public bool HasData => Record is { Incarnation: > 0 } record && !_member.IsDataMissing(record) && !_state.KeepsCrashing
         && (Switch is not null || record.DataDirectory != _failedRead?.DataDirectory);
 
-    /// <summary>Some of the registry may be on this host's disk, usable or not.</summary>
-    public bool HasFiles =>
-        Record is not null || OwnFiles.Any(pattern => Directory.EnumerateFileSystemEntries(_options.State, pattern).Any());
+    /// <inheritdoc cref="StoreFiles.Exist"/>
+    public bool HasFiles => _files.Exist;
 
     /// <summary>What hinders, or empty.</summary>
-    public string Trouble { get; private set; } = "";
-
-    private string[] OwnFiles => Record is { } record ? [record.DataDirectory] : [DatabaseFile + "*", "etcd-*"];
-
-    private string DatabasePath => Path.Combine(_options.State, DatabaseFile);
+    public string Trouble { get; private set; }
 
     /// <summary>Whether the registry is in this machine's SQLite, which opens at once.</summary>
-    public bool IsEmbedded => Record is null && _damage is null && !ExternalStore.IsUsed(_options) && File.Exists(DatabasePath);
+    public bool IsEmbedded => _files is { Record: null, Damage: null } && !IsExternal && File.Exists(_files.DatabasePath);
 
     /// <summary>Somebody else runs the etcd.</summary>
     public bool IsExternal => ExternalStore.IsUsed(_options);
 
+    private Membership Self => _identity.Current.Membership;
+
     /// <summary>Takes an SQLite store that is open, or opens the one that is there.</summary>
     /// <returns>False: it is damaged. The daemon then stays up, because containers need it and so does a restore.</returns>
-    public async Task<bool> TryOpenEmbeddedAsync(SqliteStore? open)
+    public async Task<bool> TryOpenEmbeddedAsync(IEmbeddedStore? open)
     {
         // A conversion that was broken off before it counted: SQLite is what it was, and nothing of the other is left.
-        await Process.StopAsync();
-        RemoveData(except: null);
+        await _member.StopAsync();
+        _member.RemoveData();
         try
         {
-            open ??= SqliteStore.Open(SqliteOptions(DatabasePath), mustExist: true);
+            open ??= _host.Databases.Open(_files.DatabasePath, mustExist: true);
         }
         catch (DamagedStoreException e)
         {
@@ -122,80 +111,150 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             return false;
         }
         await open.SealAsync(false);
-        Switch = new StoreSwitch(open);
+        await _files.UseAsync(open);
         return true;
     }
 
     /// <summary>Closes an SQLite store that passes its own checks, but has a record that cannot be parsed.</summary>
     public async Task CloseDamagedAsync(string reason)
     {
-        await Switch!.DisposeAsync();
-        Switch = null;
-        NoteDamage($"{DatabasePath} cannot be read: a record is damaged: {reason}");
+        await _files.CloseAsync();
+        NoteDamage($"{_files.DatabasePath} cannot be read: a record is damaged: {reason}");
     }
 
-    private void NoteDamage(string damage)
+    /// <summary>Runs the <see cref="StoreMachine"/> until it waits. Does nothing while the store is being changed.</summary>
+    public async Task SuperviseAsync(MemberPlan plan, CancellationToken stop)
     {
-        Trouble = _damage = damage;
-        Log.NotOpen(_logger, damage);
-    }
-
-    /// <summary>Brings the store up, however long that takes: starts etcd, joins the others' when there is no data, waits for a
-    /// majority.</summary>
-    /// <remarks>Without a majority it ends with a store that can only be read, and stale.</remarks>
-    public async Task OpenAsync(CancellationToken cancel)
-    {
-        while (true)
+        var attempt = _attempt = new CancellationTokenSource();
+        if (!await _gate.WaitAsync(TimeSpan.Zero, stop))
+            return;
+        using var cancel = CancellationTokenSource.CreateLinkedTokenSource(stop, Switch is null ? attempt.Token : default);
+        try
         {
-            cancel.ThrowIfCancellationRequested();
-            await _gate.WaitAsync(cancel);
-            try
-            {
-                if (Switch is not null)
-                    return;
-                _attempt = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-                if (_recovering)
-                    continue;
-                if (IsExternal)
-                {
-                    var external = await ConnectAsync(_attempt.Token);
-                    Switch = new StoreSwitch(external);
-                    Trouble = "";
-                    Log.Open(_logger, external.Identity.ClusterId, external.Identity.Incarnation);
-                    return;
-                }
-                if (Record is null || await MustRebuildAsync(Record, _attempt.Token))
-                    await JoinStoreAsync(_attempt.Token);
-                var store = await StartMemberAsync(Record!, _attempt.Token);
-                Remember(store);
-                Switch = new StoreSwitch(store);
-                Trouble = "";
-                RemoveData(except: Record!.DataDirectory);
-                // Left by a conversion that was broken off after it counted.
-                RemoveDatabase();
-                Log.Open(_logger, store.Identity.ClusterId, store.Identity.Incarnation);
-                return;
-            }
-            catch (Exception e) when (e is RegistryStoreException or RegistryException or HttpRequestException or IOException)
-            {
-                // A manager that is not ready answers with its own trouble, which may quote this one's.
-                var reason = e is RegistryException { IsStoreNotOpen: true } ? "no manager has a working store" : e.Reason();
-                if (Record is null && !IsExternal)
-                    reason = _damage ?? $"it has neither {DatabaseFile} nor etcd data, and has not joined another manager yet: {reason}";
-                if (Trouble != reason)
-                    Log.NotOpen(_logger, reason);
-                Trouble = reason;
-            }
-            catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
-            {
-                // A recovery takes over.
-            }
-            finally
-            {
-                _gate.Release();
-            }
-            await Task.Delay(Pause * 2, _time, cancel);
+            for (var action = Step(new StoreInput.Checked(Facts(plan))); action != StoreAction.Wait;)
+                action = Step(await PerformAsync(action, plan, cancel.Token));
         }
+        catch (Exception e) when (e is RegistryStoreException or RegistryException or HttpRequestException or IOException
+            or UnauthorizedAccessException)
+        {
+            Step(new StoreInput.Failed());
+            NoteFailure(e);
+        }
+        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        {
+            // An operator's command takes over.
+            Step(new StoreInput.Failed());
+        }
+        finally
+        {
+            _gate.Release();
+        }
+    }
+
+    /// <summary>Opens etcd again if another manager raised the incarnation, or its operator restored it.</summary>
+    /// <exception cref="RegistryStoreException">No majority.</exception>
+    public async Task RefreshAsync(CancellationToken cancel)
+    {
+        if (!await _gate.WaitAsync(TimeSpan.Zero, cancel))
+            return;
+        try
+        {
+            if (Etcd is not { } store || Record is { Incarnation: 0 } || !await store.IsOutdatedAsync(cancel))
+                return;
+            Trouble = IsExternal ? "the external etcd no longer has this cluster's state" : Trouble;
+            await UseAsync(await ConnectAsync(cancel));
+        }
+        finally
+        {
+            _gate.Release();
+        }
+    }
+
+    /// <summary>Makes room for a manager: converts SQLite, removes what is in the way, adds it as a learner.</summary>
+    /// <exception cref="RegistryException">It cannot be added now.</exception>
+    public async Task<StoreJoinResponse> AddMemberAsync(StoreJoinRequest request, CancellationToken cancel)
+    {
+        // Not waited for is one that needs a place itself: managers that were left out of a restore would wait for each other.
+        for (ThrowIfWithoutPlace(request); !await _gate.WaitAsync(TimeSpan.Zero, cancel); ThrowIfWithoutPlace(request))
+            await Task.Delay(GatePoll, _host.Time, cancel);
+        try
+        {
+            ThrowIfWithoutPlace(request);
+            // A large registry takes longer than the timeout of the other, which asks again.
+            if (_files.Database is { } database)
+            {
+                await _replacement.ConvertAsync(database, Self.NodeName, _stop.Token);
+                Step(new StoreInput.Replaced());
+            }
+            return await _upkeep.AddAsync(Etcd!, Record!.Token, request, cancel);
+        }
+        catch (Exception e) when (e is RegistryStoreException or IOException or UnauthorizedAccessException)
+        {
+            throw e is RegistryStoreException failure ? Refuse.Unavailable(failure) : Refuse.Unavailable(e.Reason());
+        }
+        finally
+        {
+            _gate.Release();
+        }
+    }
+
+    /// <inheritdoc cref="LocalMember.AskOthersAsync"/>
+    public Task<MemberStanding> AskOthersAsync(StoreRecord record, CancellationToken cancel) =>
+        _member.AskOthersAsync(record, _others.Addresses, cancel);
+
+    /// <summary>Everything the store has: confirmed by a majority if there is one, else what this host's member has.</summary>
+    /// <param name="isPolled">The caller asks every second. Each read from disk starts an etcd, so a failure is then reused.</param>
+    /// <exception cref="RegistryStoreException">Nothing can be read.</exception>
+    public async Task<BackupFile> ExportAsync(CancellationToken cancel, bool isPolled = false)
+    {
+        if (Switch is not null && await ExportOpenAsync(cancel) is { } open)
+            return open;
+        if (Record is not { } record || !Directory.Exists(_member.DataPath(record)) || _member.IsDataMissing(record))
+            throw new RegistryStoreException("this manager has no local copy of the cluster state");
+        if (isPolled && _failedRead is { } failed && failed.DataDirectory == record.DataDirectory
+            && _host.Time.GetElapsedTime(failed.At) < RereadAfter)
+            throw new RegistryStoreException(failed.Reason);
+        // A member that has been started without a majority serves nobody.
+        using var turn = await TakeOverAsync(cancel);
+        return await ReadOwnAsync(cancel);
+    }
+
+    /// <inheritdoc cref="StoreReplacement.ReplaceAsync"/>
+    public async Task ReplaceAsync(NextRegistry next, CancellationToken cancel)
+    {
+        using var turn = await TakeOverAsync(cancel);
+        await _replacement.ReplaceAsync(next, cancel);
+        Step(new StoreInput.Replaced());
+        Trouble = "";
+        _opened.TrySetResult();
+    }
+
+    /// <inheritdoc cref="StoreReplacement.RaiseIncarnationAsync"/>
+    /// <param name="from">Nothing is done unless the registry still has this incarnation.</param>
+    public async Task RaiseIncarnationAsync(long from, long to, IReadOnlyList<Put> records, CancellationToken cancel)
+    {
+        using (await TakeOverAsync(cancel))
+        {
+            if (Switch?.Identity.Incarnation == from)
+                await _replacement.RaiseIncarnationAsync(to, records, cancel);
+        }
+        await RefreshAsync(cancel);
+    }
+
+    /// <summary>This node is no manager any more: ends its etcd and removes what it held of the registry.</summary>
+    /// <param name="backupOccasion">Names the backup that is saved first; null: the other managers have all of the registry.</param>
+    public async Task RemoveAsync(string? backupOccasion)
+    {
+        var keepsFiles = backupOccasion is not null && HasFiles
+            && !await Archive.TrySaveAsync(backupOccasion, () => ExportAsync(CancellationToken.None));
+        await DisposeAsync();
+        await _member.StopAsync();
+        if (keepsFiles)
+            Archive.KeepFiles(_files.Patterns);
+        // The record goes last: data without a record would be taken for a damaged store.
+        _member.RemoveData();
+        _files.RemoveDatabase();
+        _files.Commit(null);
     }
 
     public async ValueTask DisposeAsync()
@@ -206,225 +265,229 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             await Switch.DisposeAsync();
     }
 
-    /// <summary>This node is no manager any more: ends its etcd and removes what it held of the registry.</summary>
-    /// <param name="backupOccasion">Names the backup that is saved first; null: the other managers have all of the registry.</param>
-    public async Task RemoveAsync(string? backupOccasion)
+    private StoreAction Step(StoreInput input)
     {
-        var keepsFiles = backupOccasion is not null && HasFiles && !await Archive.TrySaveAsync(backupOccasion,
-            () => ExportAsync(_identity.Current.Membership.NodeName, isPolled: false, CancellationToken.None));
-        await DisposeAsync();
-        await Process.StopAsync();
-        if (keepsFiles)
-            Archive.KeepFiles(OwnFiles);
-        // The record goes last: data without a record would be taken for a damaged store.
-        RemoveData(except: null);
-        RemoveDatabase();
-        StoreRecord.Delete(_options.State);
-        Record = null;
+        (_state, var action) = StoreMachine.Step(_state, input);
+        return action;
     }
 
-    public EtcdClientOptions ClientOptions(IReadOnlyList<Uri>? members = null) => new()
+    private StoreFacts Facts(MemberPlan plan)
     {
-        Members = members ?? [new Uri(Place.ClientUrl)],
-        Preferred = new Uri(Place.ClientUrl),
-        ClientId = Place.Name,
-        Handler = Handler,
-        Discover = true,
-        Logger = _loggers.CreateLogger<EtcdStore>(),
-        Time = _time,
+        var (record, generation) = (Record, Record?.Incarnation ?? Switch?.Identity.Incarnation ?? 0);
+        return new StoreFacts
+        {
+            Now = _host.Time.GetElapsedTime(0),
+            Kind = IsExternal ? StoreKind.External
+                : record is not null ? StoreKind.Member
+                : Switch is not null ? StoreKind.Embedded
+                : StoreKind.None,
+            IsOpen = Switch is not null,
+            Generation = generation,
+            IsRunning = record is not null && Process.IsRunning,
+            HasCrashed = _member.HasExited && !Process.ExitReason.Contains("bind:", StringComparison.Ordinal),
+            IsDataMissing = record is not null && !Process.IsRunning && _member.IsDataMissing(record),
+            HasQuorum = Switch?.SinceConfirmed < MaxUnconfirmed,
+            IsSuperseded = generation > 0 && _others.NewestElsewhere > generation,
+            IsContradicted = plan.IsContradicted,
+        };
+    }
+
+    private async Task<StoreInput> PerformAsync(StoreAction action, MemberPlan plan, CancellationToken cancel) => action switch
+    {
+        StoreAction.Open => await OpenAsync(cancel),
+        StoreAction.Maintain => await MaintainAsync(Etcd!, Record!, plan, cancel),
+        // New data would not help on a disk that takes no writes.
+        StoreAction.AskOthers => new StoreInput.Asked(
+            StateDisk.Problem(_options.State) is null ? (await AskOthersAsync(Record!, cancel)).Standing : Standing.Unknown),
+        _ => await JoinAsync(cancel),
     };
 
-    private SocketsHttpHandler Handler() => ClusterTls.CreateHandler(() => _identity.Current);
+    private async Task<StoreInput> OpenAsync(CancellationToken cancel)
+    {
+        await UseAsync(IsExternal ? await ConnectAsync(cancel) : await _member.OpenAsync(Record!, cancel));
+        if (!IsExternal)
+        {
+            _member.RemoveData(except: Record);
+            // Left by a conversion that was broken off after it counted.
+            _files.RemoveDatabase();
+        }
+        return new StoreInput.Working();
+    }
 
-    private SqliteStoreOptions SqliteOptions(string path) =>
-        new() { Path = path, Time = _time, Logger = _loggers.CreateLogger<SqliteStore>() };
+    private async Task<StoreInput> MaintainAsync(EtcdStore store, StoreRecord record, MemberPlan plan, CancellationToken cancel)
+    {
+        if (!Process.IsRunning)
+        {
+            StoreLog.Restarting(_logger, Process.ExitReason);
+            await _member.StartAsync(record, cancel);
+            return new StoreInput.Failed();
+        }
+        if (_state.Phase == StorePhase.Troubled)
+            await _member.StartAsync(record, cancel);
+        var status = await store.Client.StatusAsync(new Uri(Place.ClientUrl), cancel);
+        Trouble = "";
+        // Members are restarted one by one, and none while another is away.
+        if (_member.HasOldTrust && plan.IsTurn() && (await EtcdMembers.ListAsync(store, cancel)).All(member => member.Reachable))
+        {
+            StoreLog.Step(_logger, "restarting etcd because the trusted CAs changed");
+            await _member.StopAsync();
+            await _member.ServeAsync(record, cancel);
+        }
+        else if (status.IsLearner)
+        {
+            await _member.PromoteAsync(record, cancel);
+        }
+        else if (status.Leader == status.Header.MemberId && plan.Peers.Count > 0)
+        {
+            await _upkeep.LeadAsync(store, plan.Peers, cancel);
+        }
+        return status.Leader == 0 ? new StoreInput.Failed() : new StoreInput.Working();
+    }
+
+    private async Task<StoreInput> JoinAsync(CancellationToken cancel)
+    {
+        var version = await Process.RequireAsync();
+        await _member.StopAsync();
+        var answer = await _others.JoinAsync(new StoreJoinRequest
+        {
+            NodeId = Place.Name,
+            PeerUrl = Place.PeerUrl,
+            ClientUrl = Place.ClientUrl,
+            Incarnation = _others.NewestElsewhere,
+            EtcdVersion = version?.ToString(),
+        }, cancel);
+        // A member that has never served has nothing but a partial copy of the others' data.
+        if (Record is not { Incarnation: 0 } && HasFiles)
+        {
+            StoreLog.Rebuilding(_logger);
+            if (!await Archive.TrySaveAsync("rebuild", () => ReadOwnAsync(cancel)))
+                Archive.KeepFiles(_files.Patterns);
+        }
+        _files.Commit(StoreRecord.NewMember(answer));
+        _member.RemoveData(except: Record);
+        _files.RemoveDatabase();
+        return new StoreInput.Joined();
+    }
+
+    private void NoteDamage(string damage)
+    {
+        Trouble = _files.Damage = damage;
+        StoreLog.NotOpen(_logger, damage);
+    }
+
+    private void NoteFailure(Exception failure)
+    {
+        // A manager that is not ready answers with its own trouble, which may quote this one's.
+        var reason = failure is RegistryException { IsStoreNotOpen: true } ? "no manager has a working store" : failure.Reason();
+        if (Switch is null && Record is null && !IsExternal)
+            reason = _files.Damage
+                ?? $"it has neither {StoreFiles.DatabaseFile} nor etcd data, and has not joined another manager yet: {reason}";
+        if (Trouble != reason && Switch is null)
+            StoreLog.NotOpen(_logger, reason);
+        else if (Trouble != reason)
+            StoreLog.PutOff(_logger, "supervision", reason);
+        if (Switch is null || !Process.IsRunning)
+            Trouble = reason;
+    }
+
+    private void ThrowIfWithoutPlace(StoreJoinRequest request)
+    {
+        if (_state.Phase == StorePhase.Joining || Record is { Incarnation: 0 } || Switch is not { } store || _others.IsSuperseded
+            || Math.Max(request.Incarnation, _others.NewestElsewhere) > store.Identity.Incarnation)
+            throw Refuse.Unavailable("this manager cannot add an etcd member now, because it has to join the etcd cluster itself first");
+    }
 
     /// <summary>Connects to the external etcd, or to this manager's running member.</summary>
     private async Task<EtcdStore> ConnectAsync(CancellationToken cancel)
     {
         var store = await EtcdStore.OpenAsync(IsExternal
-            ? ExternalStore.ClientOptions(_options, Place.Name, _loggers.CreateLogger<EtcdStore>(), _time)
-            : ClientOptions(), cancel: cancel);
-        if (store?.Identity.ClusterId == _identity.Current.Membership.ClusterId)
+            ? ExternalStore.ClientOptions(_options, Place.Name, _host.Loggers.CreateLogger<EtcdStore>(), _host.Time)
+            : _member.ClientOptions(), cancel: cancel);
+        if (store?.Identity.ClusterId == Self.ClusterId)
             return store;
         await (store?.DisposeAsync() ?? ValueTask.CompletedTask);
         throw new RegistryStoreException($"{(IsExternal ? "the external etcd (setting 'store')" : "etcd")} contains " +
             (store is null ? "no OverlayNet cluster state" : $"the state of another cluster, {store.Identity.ClusterId}"));
     }
 
-    /// <summary>Becomes a new etcd member. The present data stays until another manager has agreed, and is then archived.</summary>
-    private async Task JoinStoreAsync(CancellationToken cancel)
+    private async Task UseAsync(EtcdStore store)
     {
-        var version = await EtcdProgram.RequireAsync();
-        await Process.StopAsync();
-        var answer = await _join(new StoreJoinRequest
-        {
-            NodeId = Place.Name,
-            PeerUrl = Place.PeerUrl,
-            ClientUrl = Place.ClientUrl,
-            Incarnation = NewestElsewhere(),
-            EtcdVersion = version?.ToString(),
-        }, cancel);
-        var record = new StoreRecord
-        {
-            Token = answer.Token,
-            DataDirectory = string.Create(System.Globalization.CultureInfo.InvariantCulture, $"etcd-{answer.MemberId:x}"),
-            InitialCluster = answer.InitialCluster,
-            InitialState = "existing",
-        };
-        // A member that has never served has nothing but a partial copy of the others' data.
-        if (Record is not { Incarnation: 0 } && HasFiles)
-        {
-            Log.Rebuilding(_logger);
-            if (!await Archive.TrySaveAsync("rebuild", () => ReadOwnAsync(cancel)))
-                Archive.KeepFiles(OwnFiles);
-        }
-        record.Save(_options.State);
-        Record = record;
-        RemoveData(except: record.DataDirectory);
-        RemoveDatabase();
+        await _files.UseAsync(store);
+        Trouble = "";
+        _opened.TrySetResult();
+        StoreLog.Open(_logger, store.Identity.ClusterId, store.Identity.Incarnation);
+        // The incarnation is then known also while the store cannot be read.
+        if (Record is { } record && record.Incarnation != store.Identity.Incarnation)
+            _files.Commit(record with { Incarnation = store.Identity.Incarnation });
     }
 
-    /// <summary>Until this machine's member is a voter that serves.</summary>
-    private async Task<EtcdStore> StartMemberAsync(StoreRecord record, CancellationToken cancel)
+    /// <returns>Null: the open store cannot be read.</returns>
+    private async Task<BackupFile?> ExportOpenAsync(CancellationToken cancel)
     {
-        await StartProcessAsync(record);
-        await ServesAsync(cancel);
-        using (var channel = new OwnMember(this))
-            await PromoteAsync(channel.Client, record, cancel);
+        var store = Switch!.Current;
         try
         {
-            if (await EtcdStore.OpenAsync(ClientOptions(), cancel: cancel) is { } store)
-                return store;
+            if (store.SinceConfirmed <= MaxUnconfirmed)
+                return await ReadAsync(store, cancel);
+        }
+        catch (Exception e) when (e is RegistryStoreException or ObjectDisposedException && store != Switch.Current)
+        {
+            // This manager has rejoined the others meanwhile.
+            return await ExportOpenAsync(cancel);
         }
         catch (RegistryStoreException e)
         {
-            Log.Stale(_logger, e.Message);
-            if (await EtcdStore.OpenAsync(ClientOptions(), stale: true, cancel: cancel) is { } store)
-                return store;
+            StoreLog.Stale(_logger, e.Message);
         }
-        throw new RegistryStoreException("etcd contains no cluster state: an import was interrupted, or this etcd " +
-            "belongs to another program");
-    }
-
-    private async Task ServesAsync(CancellationToken cancel)
-    {
-        using var owner = new OwnMember(this);
-        await Process.WaitUntilServingAsync(owner.Client, _time, cancel);
-    }
-
-    private async Task PromoteAsync(EtcdClient client, StoreRecord record, CancellationToken cancel)
-    {
-        var own = new Uri(Place.ClientUrl);
-        var status = await client.StatusAsync(own, cancel);
-        if (!status.IsLearner)
-            return;
-        var started = _time.GetTimestamp();
-        // A learner does not answer questions about members; those it was started with do.
-        var voters = OtherClients(record).ToList();
-        if (voters.Count == 0)
-            throw new RegistryStoreException("the local etcd member is a learner and knows no voting member that could promote it");
-        for (var attempt = 0; ; attempt++)
+        try
         {
-            try
-            {
-                await client.Channel(voters[attempt % voters.Count]).CallAsync(
-                    EtcdMethods.MemberPromote, new Registry.Store.Etcd.Wire.MemberPromoteRequest { ID = status.Header.MemberId },
-                    Registry.Store.Etcd.Wire.MemberPromoteResponse.Parser, EtcdMembership.AttemptTimeout, cancel);
-                Log.Promoted(_logger);
-                return;
-            }
-            catch (GrpcException e) when (e.Text.Contains("not a learner", StringComparison.Ordinal)
-                || e.Text.Contains("only promote a learner member", StringComparison.Ordinal)
-                    && !e.Text.Contains("in sync", StringComparison.Ordinal))
-            {
-                return;
-            }
-            catch (GrpcException) when (_time.GetElapsedTime(started) < PromoteTimeout)
-            {
-                // Not in sync with the leader yet, or no leader just now.
-                await Task.Delay(Pause, _time, cancel);
-            }
+            return await _member.ReadRunningAsync(cancel);
         }
-    }
-
-    /// <summary>The incarnation is known from now on also while the store cannot be read.</summary>
-    private void Remember(EtcdStore store)
-    {
-        if (Record!.Incarnation == store.Identity.Incarnation)
-            return;
-        Record = Record with { Incarnation = store.Identity.Incarnation };
-        Record.Save(_options.State);
-    }
-
-    private async Task StartProcessAsync(StoreRecord record)
-    {
-        // With an empty directory, the first manager's etcd would found a new, empty cluster.
-        if (IsDataLost(record))
-            throw new RegistryStoreException($"etcd's data in {Process.DataPath(record)} is missing");
-        if (Process.Running is not null && Process.Trust != _identity.Current.TrustHash && !await AnswersAsync())
-            await Process.StopAsync();
-        await Process.StartAsync(record);
-    }
-
-    private async Task<bool> AnswersAsync()
-    {
-        using var own = new OwnMember(this);
-        Task status = own.Client.StatusAsync(new Uri(Place.ClientUrl), _stop.Token);
-        await status.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return status.IsCompletedSuccessfully;
-    }
-
-    private bool IsDataLost(StoreRecord record) => record.Incarnation > 0
-        && new DirectoryInfo(Path.Combine(Process.DataPath(record), "member", "wal")) is var log
-        && !(log.Exists && log.EnumerateFiles("*.wal").Any());
-
-    private void RemoveData(string? except)
-    {
-        foreach (var directory in Directory.EnumerateDirectories(_options.State, "etcd-*"))
+        catch (RegistryStoreException e)
         {
-            if (Path.GetFileName(directory) != except)
-                Directory.Delete(directory, recursive: true);
+            StoreLog.Stale(_logger, e.Message);
+            return null;
         }
     }
 
-    /// <summary>A client of this machine's own member, for a moment.</summary>
-    private sealed class OwnMember(ManagerStore store) : IDisposable
-    {
-        public EtcdClient Client { get; } = new(store.ClientOptions() with { Discover = false });
+    private async Task<BackupFile> ReadAsync(IRegistryStore store, CancellationToken cancel) =>
+        BackupFile.Of(store.Identity, await store.RangeAsync("", cancel: cancel), Self.NodeName, confirmed: true, _host.Time.GetUtcNow());
 
-        public void Dispose() => Client.DisposeAsync().AsTask().GetAwaiter().GetResult();
+    /// <summary>Stops the member and reads what is on this host's disk. The caller holds the gate.</summary>
+    /// <exception cref="RegistryStoreException">It is missing or damaged.</exception>
+    private async Task<BackupFile> ReadOwnAsync(CancellationToken cancel)
+    {
+        if (Record is not { } record || _member.IsDataMissing(record))
+            return Record is null && _files.Database is { } database ? await ReadAsync(database, cancel)
+                : throw new RegistryStoreException(_files.Damage ?? "this manager has no complete copy of the cluster state");
+        // A missing or outdated etcd says nothing about the data.
+        await Process.RequireAsync();
+        await _member.StopAsync();
+        try
+        {
+            _failedRead = null;
+            return await Process.ReadAsync(record, cancel);
+        }
+        catch (RegistryStoreException e)
+        {
+            _failedRead = new FailedRead(record.DataDirectory, e.Message, _host.Time.GetTimestamp());
+            throw;
+        }
     }
 
-    private static partial class Log
+    /// <summary>Takes the gate, ahead of the next round of supervision.</summary>
+    private async Task<Turn> TakeOverAsync(CancellationToken cancel)
     {
-        [LoggerMessage(1, LogLevel.Information,
-            "cluster database: connected to etcd, cluster {ClusterId}, cluster state generation {Incarnation}")]
-        public static partial void Open(ILogger logger, string clusterId, long incarnation);
+        var turn = _gate.WaitAsync(cancel);
+        await _attempt.CancelAsync();
+        await turn;
+        return new Turn(_gate);
+    }
 
-        [LoggerMessage(2, LogLevel.Warning, "cluster database: cannot be opened yet, retrying: {Reason}")]
-        public static partial void NotOpen(ILogger logger, string reason);
+    private sealed record FailedRead(string DataDirectory, string Reason, long At);
 
-        [LoggerMessage(3, LogLevel.Warning,
-            "cluster database: etcd has no majority; reading possibly stale data from the local member: {Reason}")]
-        public static partial void Stale(ILogger logger, string reason);
-
-        [LoggerMessage(4, LogLevel.Information, "cluster database: this manager's etcd member was promoted from learner to voting member")]
-        public static partial void Promoted(ILogger logger);
-
-        [LoggerMessage(5, LogLevel.Warning, "cluster database: rebuilding this manager's store from the other managers")]
-        public static partial void Rebuilding(ILogger logger);
-
-        [LoggerMessage(6, LogLevel.Information, "cluster database: {Step}")]
-        public static partial void Step(ILogger logger, string step);
-
-        [LoggerMessage(7, LogLevel.Warning, "cluster database: etcd exited ({Words}); restarting it")]
-        public static partial void Restarting(ILogger logger, string words);
-
-        [LoggerMessage(8, LogLevel.Warning, "cluster database: {Duty} failed or was postponed: {Reason}")]
-        public static partial void PutOff(ILogger logger, string duty, string reason);
-
-        [LoggerMessage(9, LogLevel.Warning, "cluster database: removed etcd member {Name} at {Peer}: {Why}")]
-        public static partial void MemberRemoved(ILogger logger, string name, string peer, string why);
+    private readonly struct Turn(SemaphoreSlim gate) : IDisposable
+    {
+        public void Dispose() => gate.Release();
     }
 }

@@ -33,7 +33,7 @@ internal readonly record struct MemberStanding(Standing Standing, long Incarnati
             .MaxBy(answer => answer.Standing);
     }
 
-    private static async Task<MemberStanding> AskAsync(EtcdChannel other, EtcdPlace place, StoreRecord record, CancellationToken cancel)
+    private static async Task<MemberStanding> AskAsync(IEtcdChannel other, EtcdPlace place, StoreRecord record, CancellationToken cancel)
     {
         try
         {

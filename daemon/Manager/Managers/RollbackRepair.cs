@@ -8,7 +8,7 @@ using OverlayNet.Daemon.Registry.Store;
 namespace OverlayNet.Daemon.Managers;
 
 /// <summary>Treats a rollback of the registry as a restore, once a node has shown changes that the registry has lost.</summary>
-internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, TimeProvider time)
+internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, OtherManagers others, TimeProvider time)
 {
     // A node asks again every few seconds for as long as no manager has its changes.
     private static readonly TimeSpan EvidenceLife = TimeSpan.FromSeconds(15);
@@ -19,25 +19,12 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
     private readonly ConcurrentDictionary<string, Evidence> _evidence = new();
     private readonly ConcurrentDictionary<string, (LostNode Node, long At)> _lost = new();
 
-    // Does not expire: that manager's store still wins when it returns, so whatever this one accepted meanwhile would be lost.
-    private volatile Evidence? _newerStore;
-
     /// <param name="Incarnation">Of this registry when the node asked.</param>
     private sealed record Evidence(long Incarnation, RegistryPosition Copy, IReadOnlyList<string> Managers, long FirstAt, long LastAt);
 
     /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
     public bool IsPending(long incarnation) =>
-        NewerThan(incarnation) is not null || _evidence.Any(entry => IsCurrent(entry.Value, incarnation));
-
-    /// <summary>The incarnation of another manager's store that was seen to supersede this one; null: none was.</summary>
-    public long? NewerThan(long incarnation) =>
-        _newerStore is { } known && known.Incarnation == incarnation ? known.Copy.Incarnation : null;
-
-    public void Notice(long incarnation, ServingStore newer)
-    {
-        var now = time.GetTimestamp();
-        _newerStore = new Evidence(incarnation, new RegistryPosition(newer.Incarnation, 0), [newer.Manager], now, now);
-    }
+        others.NewerSeen is not null || _evidence.Any(entry => IsCurrent(entry.Value, incarnation));
 
     /// <param name="managers">The names of the managers in the node's copy.</param>
     public void Notice(long incarnation, string nodeId, RegistryPosition copy, IReadOnlyList<string> managers)
@@ -73,7 +60,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
     public async Task<bool> TryAsync(ClusterRegistry registry, IReadOnlyList<string> destroyed, CancellationToken cancel)
     {
         var current = registry.Current.Incarnation;
-        if (Current(registry).MaxBy(one => one.Copy.Incarnation) is not { } evidence || store.NewestElsewhere() > current
+        if (Current(registry).MaxBy(one => one.Copy.Incarnation) is not { } evidence || others.NewestElsewhere > current
             || (destroyed.Count == 0 && evidence.Copy.Incarnation > current && time.GetElapsedTime(evidence.FirstAt) < NewerGenerationDelay)
             || WaitsFor(registry).Except(destroyed).Any())
             return false;
@@ -88,11 +75,10 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
     }
 
     /// <summary>Restores on several managers within one second give separate stores one incarnation. The lowest token wins.</summary>
-    /// <param name="others">The stores that other managers serve.</param>
-    public Task BreakTieAsync(ClusterRegistry registry, IEnumerable<ServingStore> others, CancellationToken cancel)
+    public Task BreakTieAsync(ClusterRegistry registry, CancellationToken cancel)
     {
         var (current, own, recovery) = (registry.Current, store.Record?.Token, registry.Replica.State.Recovery);
-        var rivals = others.Where(other => other.Incarnation >= current.Incarnation && other.Token is not null && other.Token != own)
+        var rivals = others.Serving.Where(other => other.Incarnation >= current.Incarnation && other.Token is not null && other.Token != own)
             .ToList();
         return own is not null && rivals.Count > 0 && store.Record?.Incarnation == current.Incarnation
             && rivals.TrueForAll(rival => rival.Incarnation == current.Incarnation && string.CompareOrdinal(own, rival.Token) < 0)
@@ -103,7 +89,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
 
     private IEnumerable<Evidence> Current(ClusterRegistry registry) =>
         _evidence.Values.Where(one => IsCurrent(one, registry.Current.Incarnation))
-            .Concat(_newerStore is { } newer && newer.Incarnation == registry.Current.Incarnation ? [newer] : []);
+            .Concat(others.NewerSeen is { } newer ? [new(registry.Current.Incarnation, new(newer.Incarnation, 0), [newer.Manager], 0, 0)] : []);
 
     private bool IsCurrent(Evidence evidence, long incarnation) =>
         evidence.Incarnation == incarnation && time.GetElapsedTime(evidence.LastAt) < EvidenceLife;

@@ -1,4 +1,7 @@
+using System.Globalization;
+using System.Security.Cryptography;
 using System.Text.Json.Serialization;
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 
@@ -26,7 +29,7 @@ public sealed record StoreRecord
     /// <summary>The record of a new etcd cluster with one member.</summary>
     public static StoreRecord NewCluster(EtcdPlace member, long incarnation)
     {
-        var token = Guid.NewGuid().ToString();
+        var token = new Guid(RandomNumberGenerator.GetBytes(16)).ToString();
         return new StoreRecord
         {
             Token = token,
@@ -36,6 +39,15 @@ public sealed record StoreRecord
             Incarnation = incarnation,
         };
     }
+
+    /// <summary>The record of a member that another manager has just added to its cluster.</summary>
+    public static StoreRecord NewMember(StoreJoinResponse place) => new()
+    {
+        Token = place.Token,
+        DataDirectory = string.Create(CultureInfo.InvariantCulture, $"etcd-{place.MemberId:x}"),
+        InitialCluster = place.InitialCluster,
+        InitialState = "existing",
+    };
 
     /// <returns>Null: the registry is in SQLite.</returns>
     /// <exception cref="InvalidDataException">The file cannot be read.</exception>

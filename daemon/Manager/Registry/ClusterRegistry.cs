@@ -72,6 +72,8 @@ public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
 
     public long SeenRevision => Replica.Leases.Revision;
 
+    internal TimeProvider Time => _core.Time;
+
     internal RegistryReplica Replica => _core.Replica;
 
     /// <summary>Reads the store and begins to follow it.</summary>

@@ -72,6 +72,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
 {
     private static readonly TimeSpan TrustAge = TimeSpan.FromSeconds(1), KeepEnded = TimeSpan.FromDays(7);
     private volatile TrustReading? _trust;
+    private volatile TrustState? _parsed;
 
     /// <summary>The CA, for the caller to dispose.</summary>
     public async Task<CertificateAuthority> AuthorityAsync(CancellationToken cancel = default)
@@ -402,8 +403,10 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
     private async Task<TrustState> ReadTrustAsync()
     {
         var (record, _) = await ReadAuthorityAsync(CancellationToken.None);
+        if (_parsed is { } same && (same.Phase, same.Pem) == (record.Phase, record.TrustPem))
+            return same;
         var authorities = TrustBundle.Parse(record.TrustPem);
-        return new TrustState(record.Phase, record.TrustPem, TrustBundle.Hash(authorities), TrustBundle.Fingerprint(authorities[0]));
+        return _parsed = new(record.Phase, record.TrustPem, TrustBundle.Hash(authorities), TrustBundle.Fingerprint(authorities[0]));
     }
 
     private sealed record TrustReading(long BeganAt, Task<TrustState> State);

@@ -125,7 +125,7 @@ public sealed partial class JoinService(
         var node = registry.Current.Nodes.GetValueOrDefault(id);
         if ((!isTrusted || node is null) && Rebuilt(request) is null
             && registry.Current.Nodes.Values.Any(one => one.Name == request.NodeName))
-            await Task.Delay(SilentBefore, cancel);
+            await Task.Delay(SilentBefore, registry.Time, cancel);
         if (!isTrusted && node is not null && Rebuilt(request)?.Id != id)
             throw Refuse.Conflict("name-taken", "node", node.Name,
                 "this host's certificate is from a CA that the manager does not have, and the node is active " +

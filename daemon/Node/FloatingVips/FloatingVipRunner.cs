@@ -74,7 +74,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _staleTables = new StaleTables(ObjectNames.ShortId(nodeId));
         _filter = new AcceptFilter(ObjectNames.ShortId(nodeId));
         _loops = new LoopGroup(time);
-        _store = new RegistryLeaseStore(client, nodeId, loggers.CreateLogger<RegistryLeaseStore>());
+        _store = new RegistryLeaseStore(client, nodeId, time, loggers.CreateLogger<RegistryLeaseStore>());
         _notifier = new VipNotifier(loggers.CreateLogger<VipNotifier>());
         if (watchdog is not null)
             _watchdog = new FenceWatchdog(() => new WatchdogDevice(watchdog, FenceWatchdog.Timeout), () => BootClock.Now, time,

@@ -14,7 +14,8 @@ namespace OverlayNet.Daemon.FloatingVips;
 /// The registry as the fence needs it, over a manager's API: reads with quorum, guarded commits, and one stream of leases and bids
 /// for all sets of this node. The fence takes its moment before it calls; nothing here looks at a clock.
 /// </summary>
-internal sealed partial class RegistryLeaseStore(RegistryClient client, string nodeId, ILogger<RegistryLeaseStore> logger)
+internal sealed partial class RegistryLeaseStore(RegistryClient client, string nodeId, TimeProvider time,
+    ILogger<RegistryLeaseStore> logger)
 {
     // Heartbeats come each second.
     private static readonly TimeSpan Silence = TimeSpan.FromSeconds(3);
@@ -55,7 +56,7 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
 
     private async Task FollowAsync(CancellationToken cancellation)
     {
-        using var watchdog = cancellation.WithTimeout(Silence);
+        using var watchdog = cancellation.WithTimeout(Silence, time);
         await foreach (var item in Client.WatchLeasesAsync(nodeId, _after, watchdog.Token))
         {
             watchdog.CancelAfter(Silence);

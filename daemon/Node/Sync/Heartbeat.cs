@@ -31,7 +31,7 @@ public sealed partial class Heartbeat(
     /// <summary>The latest it ever was, in milliseconds.</summary>
     public double WorstLatenessMs { get; private set; }
 
-    /// <summary>A manager has answered. Called on the heartbeat's thread: hand over and return.</summary>
+    /// <summary>A manager has answered. The next heartbeat waits for the listeners: hand over and return.</summary>
     public event Action<HeartbeatResponse>? Answered;
 
     /// <summary>Timestamp of the newest beat that a manager with a majority has answered, taken before it was sent; 0: none yet.</summary>
@@ -70,7 +70,7 @@ public sealed partial class Heartbeat(
         while (!_thread.IsStopping)
         {
             // The next heartbeat is due all the same: managers take a node without heartbeats for dead.
-            Supervisor.Guard(Name, "", Beat);
+            Supervisor.Guard(Name, "", () => BeatAsync().GetAwaiter().GetResult());
             var before = Stopwatch.GetTimestamp();
             var pause = PausePerReport * _reports < interval ? PausePerReport * _reports : interval;
             if (pause.TotalMilliseconds >= 1)
@@ -83,15 +83,16 @@ public sealed partial class Heartbeat(
         }
     }
 
-    private void Beat()
+    /// <summary>Sends one heartbeat.</summary>
+    internal async Task BeatAsync()
     {
         try
         {
-            using var timeout = new CancellationTokenSource(CallTimeout);
+            using var timeout = new CancellationTokenSource(CallTimeout, time);
             var sent = time.GetTimestamp();
             var request = compose() with { LatenessMs = LatenessMs, UnixMs = time.GetUtcNow().ToUnixTimeMilliseconds() };
             _reports = request.VipReports?.Count ?? 0;
-            var answer = client.HeartbeatAsync(request, timeout.Token).GetAwaiter().GetResult();
+            var answer = await client.HeartbeatAsync(request, timeout.Token);
             if (answer.Stale != true)
                 Volatile.Write(ref _acknowledged, sent);
             // Half of the way there and back is the manager's moment.

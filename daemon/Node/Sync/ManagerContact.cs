@@ -1,4 +1,5 @@
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Sync;
 
@@ -32,8 +33,7 @@ internal sealed class ManagerContact(Func<long> acknowledged, Func<bool> isFaili
     /// <exception cref="RegistryException">Refused, or <see cref="IsUnanswered"/>.</exception>
     public async Task<T> WriteAsync<T>(Func<CancellationToken, Task<T>> write, TimeSpan? timeout, CancellationToken cancellation = default)
     {
-        using var timer = new CancellationTokenSource(timeout ?? Timeout.InfiniteTimeSpan, time);
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timer.Token);
+        using var limit = cancellation.WithTimeout(timeout ?? Timeout.InfiniteTimeSpan, time);
         try
         {
             var result = await write(limit.Token);

@@ -108,7 +108,7 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
     {
         if (_heartbeats is not { } channel || channel.Manager != selector.Order().FirstOrDefault())
             return null;
-        using var timeout = cancellation.WithTimeout(StreamedHeartbeatTimeout);
+        using var timeout = cancellation.WithTimeout(StreamedHeartbeatTimeout, time);
         try
         {
             var answer = await channel.SendAsync(request, timeout.Token);
@@ -265,7 +265,7 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
 
     private async Task<bool> IsFitAsync(Uri manager, CancellationToken cancellation)
     {
-        using var timeout = cancellation.WithTimeout(HeartbeatTimeout);
+        using var timeout = cancellation.WithTimeout(HeartbeatTimeout, time);
         try
         {
             using var response = await http.GetAsync(new Uri(manager, NodesApi.Show.For(NodeId).Target), timeout.Token);
@@ -376,7 +376,7 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
             if (Traces.Current?.Id is { } trace)
                 request.Headers.TryAddWithoutValidation("traceparent", trace);
             request.Version = HttpVersion.Version11;
-            using var timeout = cancellation.WithTimeout(attempt ?? AttemptTimeout);
+            using var timeout = cancellation.WithTimeout(attempt ?? AttemptTimeout, time);
             try
             {
                 var response = await http.SendAsync(request, completion, timeout.Token);

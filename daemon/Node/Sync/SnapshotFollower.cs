@@ -188,7 +188,7 @@ public sealed partial class SnapshotFollower(
 
     private async Task FollowOnceAsync(CancellationToken cancellation)
     {
-        using var watchdog = cancellation.WithTimeout(Silence);
+        using var watchdog = cancellation.WithTimeout(Silence, time);
         var current = Current;
         Snapshot? incomplete = null;
         await foreach (var message in client.WatchAsync(Synced && !_wantsWhole ? current.Revision : -1, current.Incarnation,

@@ -31,7 +31,7 @@ public sealed record SqliteStoreOptions
 /// <remarks>
 /// The directory's <see cref="StateLock"/> must be held: two processes would not see each other's commits in their watches.
 /// </remarks>
-public sealed partial class SqliteStore : IRegistryStore
+public sealed partial class SqliteStore : IEmbeddedStore
 {
     private const int MaxGroup = 256;
 
@@ -114,11 +114,6 @@ public sealed partial class SqliteStore : IRegistryStore
             File.Delete(path + ending);
     }
 
-    /// <summary>
-    /// Ends (or allows again) all writing, durably: the registry moves to another store, and this one must not go its own way.
-    /// Transactions are answered with <see cref="CommitOutcome.OtherIncarnation"/> then.
-    /// </summary>
-    /// <returns>The last revision.</returns>
     public Task<long> SealAsync(bool on, CancellationToken cancel = default) => EnqueueAsync(new SealRequest(on), cancel);
 
     public ValueTask<RangePage> RangeAsync(

@@ -52,7 +52,7 @@ public sealed class RegistryCore
     /// <param name="plan">Runs under the lock, possibly several times; fills the draft or throws a refusal.</param>
     internal async Task<Written<T>> WriteAsync<T>(Func<Draft, T> plan, CancellationToken cancel)
     {
-        using var limit = cancel.WithTimeout(WriteTimeout);
+        using var limit = cancel.WithTimeout(WriteTimeout, Time);
         try
         {
             var recall = new AddressRecall(this);

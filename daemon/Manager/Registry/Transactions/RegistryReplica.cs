@@ -124,7 +124,7 @@ internal sealed partial class RegistryReplica
     {
         if (IsStale)
             return false;
-        using var limit = cancel.WithTimeout(StaleAfter);
+        using var limit = cancel.WithTimeout(StaleAfter, _options.Time);
         try
         {
             while (true)
@@ -208,7 +208,7 @@ internal sealed partial class RegistryReplica
         Timelines timelines, long since, long revision, CancellationToken cancel)
     {
         var (messages, bytes) = (new List<WatchMessage>(), 0L);
-        using var limit = cancel.WithTimeout(RecentTimeout);
+        using var limit = cancel.WithTimeout(RecentTimeout, _options.Time);
         try
         {
             await foreach (var batch in Store.WatchAsync("", since + 1, limit.Token))

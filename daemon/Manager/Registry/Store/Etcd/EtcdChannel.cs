@@ -7,7 +7,7 @@ using OverlayNet.Kernel;
 namespace OverlayNet.Daemon.Registry.Store.Etcd;
 
 /// <summary>gRPC to one etcd member. Watches have a connection of their own, so that no bulk read delays them.</summary>
-internal sealed class EtcdChannel : IDisposable
+internal sealed class EtcdChannel : IEtcdChannel
 {
     // Without it a member that has lost the others answers a watch with silence.
     private static readonly Metadata NeedsLeader = new() { { "hasleader", "true" } };
@@ -24,8 +24,6 @@ internal sealed class EtcdChannel : IDisposable
 
     public Uri Address { get; }
 
-    /// <summary>One request, one answer.</summary>
-    /// <exception cref="GrpcException">Refused, or no answer within the time.</exception>
     public async Task<TAnswer> CallAsync<TRequest, TAnswer>(
         string method, TRequest request, MessageParser<TAnswer> parser, TimeSpan timeout, CancellationToken cancel, bool needsLeader = true)
         where TRequest : class, IMessage
@@ -45,8 +43,6 @@ internal sealed class EtcdChannel : IDisposable
         }
     }
 
-    /// <summary>One request, answers without end. The request's side stays open until the caller stops reading.</summary>
-    /// <inheritdoc cref="CallAsync"/>
     public async IAsyncEnumerable<TAnswer> StreamAsync<TRequest, TAnswer>(
         string method, TRequest request, MessageParser<TAnswer> parser, [EnumeratorCancellation] CancellationToken cancel)
         where TRequest : class, IMessage

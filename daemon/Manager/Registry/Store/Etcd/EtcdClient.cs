@@ -16,8 +16,15 @@ public sealed record EtcdClientOptions
     public Uri? Preferred { get; init; }
     public string ClientId { get; init; } = Environment.MachineName;
 
-    /// <summary>Makes an HTTP handler with the TLS of this cluster.</summary>
-    public Func<SocketsHttpHandler> Handler { get; init; } = () => new SocketsHttpHandler { UseProxy = false };
+    /// <summary>Opens a channel to a member.</summary>
+    internal Func<Uri, IEtcdChannel> Connect { get; init; } =
+        member => new EtcdChannel(member, () => new SocketsHttpHandler { UseProxy = false });
+
+    /// <summary>Makes each HTTP handler of those channels, with the TLS of this cluster.</summary>
+    public Func<SocketsHttpHandler> Handler
+    {
+        init => Connect = member => new EtcdChannel(member, value);
+    }
 
     /// <summary>Follow the cluster's own list of members.</summary>
     public bool Discover { get; init; }
@@ -45,7 +52,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     private static readonly Backoff Return = new(TimeSpan.FromSeconds(3), TimeSpan.FromSeconds(60));
     private readonly EtcdClientOptions _options;
     private readonly Lock _gate = new();
-    private readonly Dictionary<Uri, EtcdChannel> _channels = [];
+    private readonly Dictionary<Uri, IEtcdChannel> _channels = [];
     private readonly CancellationTokenSource _stop = new();
     private Task _probing = Task.CompletedTask;
     private long? _loggedMoveAt;
@@ -66,6 +73,8 @@ internal sealed partial class EtcdClient : IAsyncDisposable
         _members = [.. options.Members.OrderBy(m => m.ToString(), StringComparer.Ordinal)];
         _home = Preferred;
     }
+
+    public TimeProvider Time => _options.Time;
 
     /// <summary>The member that is worked with.</summary>
     public Uri Home
@@ -191,12 +200,12 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     public bool DeniesWrites { get; private set; }
 
     /// <summary>The channel to a member, one for all users.</summary>
-    public EtcdChannel Channel(Uri member)
+    public IEtcdChannel Channel(Uri member)
     {
         lock (_gate)
         {
             if (!_channels.TryGetValue(member, out var channel))
-                _channels[member] = channel = new EtcdChannel(member, _options.Handler);
+                _channels[member] = channel = _options.Connect(member);
             return channel;
         }
     }

@@ -49,7 +49,7 @@ internal sealed class EtcdWatch(EtcdClient client, ulong clusterId, ByteString k
             {
                 await stream.DisposeAsync();
             }
-            await Task.Delay(RetryPause, cancel);
+            await Task.Delay(RetryPause, client.Time, cancel);
         }
     }
 

@@ -497,7 +497,7 @@ public sealed class ReassertionTests : IAsyncLifetime
         var (backup, now) = (await _live.Store.RangeAsync(""), _live.Registry.Current);
         _store = await SqliteStore.CreateAsync(new SqliteStoreOptions { Path = _live.Directory.File("restored.db") },
             _live.Store.Identity with { Incarnation = 2 },
-            ManagerStore.With(backup.Items.Select(item => new Put(item.Key, item.Value)),
+            StoreReplacement.With(backup.Items.Select(item => new Put(item.Key, item.Value)),
                 RecoveryRecord.Of(now, now.Position, HistorySummary.Of(_live.Store.Identity, backup)).ToPut()));
         _restored = await ClusterRegistry.StartAsync(_store, new ClusterRegistryOptions { Time = _live.Time });
         _live.Time.Advance(TimeSpan.FromMilliseconds(1));

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
@@ -8,11 +9,21 @@ using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Managers;
 
-internal sealed partial class ManagerPart
+/// <summary>The operator's commands that save or replace the registry: <c>backup</c>, <c>restore</c> and <c>recover</c>.</summary>
+internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions options, IdentityHolder identity, IManagersNode node,
+    ManagerDirectory directory, ManagerHost host)
 {
     private static readonly TimeSpan LookForRegistry = TimeSpan.FromMilliseconds(50), RenewalTimeout = TimeSpan.FromSeconds(30);
 
     private volatile BackupFile? _restoring;
+
+    private ManagerStore Store => manager.Store;
+
+    private Snapshot Snapshot => manager.Known;
+
+    private Membership Self => identity.Current.Membership;
+
+    private string NodeId => Self.NodeId;
 
     /// <summary>Writes a backup and tries it out.</summary>
     /// <param name="path">Null: among this manager's own.</param>
@@ -22,11 +33,11 @@ internal sealed partial class ManagerPart
         var backup = await ExportAsync(cancel);
         try
         {
-            path ??= BackupSchedule.NewPath(_options.State, BackupSchedule.Kind, backup.Header);
+            path ??= BackupSchedule.NewPath(options.State, BackupSchedule.Kind, backup.Header);
             FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PrivateDirectory);
             backup.Save(path);
             var tried = BackupFile.Load(path).Try();
-            _events.Append("registry", "backup", path,
+            manager.Events.Append("registry", "backup", path,
                 $"wrote a backup of {backup.Content.Count} keys (cluster state generation {backup.Header.Incarnation})",
                 backup.Header.Revision);
             return new StepsReport
@@ -58,8 +69,8 @@ internal sealed partial class ManagerPart
     /// <exception cref="RegistryException">A majority lives, or it is not said that the others are destroyed.</exception>
     public async Task<StepsReport> RecoverAsync(RecoverRequest request, CancellationToken cancel)
     {
-        ExternalStore.RefuseRestore(_options);
-        if (Registry is { } outdated && Rollback.WaitsFor(outdated) is [_, ..] missing)
+        ExternalStore.RefuseRestore(options);
+        if (manager.Registry is { } outdated && manager.Rollback.WaitsFor(outdated) is [_, ..] missing)
             return await RecoverRolledBackAsync(outdated, missing, request, cancel);
         if (Store.Record is null)
             throw Refuse.Conflict("embedded", "registry", null,
@@ -69,7 +80,7 @@ internal sealed partial class ManagerPart
         void Step(string text)
         {
             steps.Add(text);
-            _events.Append("registry", "recover", _identity.Current.Membership.NodeName, text);
+            manager.Events.Append("registry", "recover", Self.NodeName, text);
         }
         var snapshot = Snapshot;
         var others = snapshot.Managers.Where(n => n.Id != NodeId).ToList();
@@ -89,23 +100,23 @@ internal sealed partial class ManagerPart
         var recovered = backup.Try();
         var recovery = RecoveryRecord.Of(recovered, recovered.Position, backup.Header.History);
         recovery = recovery with { Waiting = [.. recovery.Waiting.Except(lost)], Destroyed = [.. recovery.Waiting.Intersect(lost)] };
-        var content = ManagerStore.With(backup.Content.Where(put => put.Key != Keys.RolledBack), recovery.ToPut());
-        var identity = new StoreIdentity(backup.Header.ClusterId,
-            StoreIdentity.Next(Math.Max(backup.Header.Incarnation, snapshot.Incarnation), _time.GetUtcNow()));
-        return await ReplaceRegistryAsync(identity, content, kept, steps, Step, cancel);
+        var content = StoreReplacement.With(backup.Content.Where(put => put.Key != Keys.RolledBack), recovery.ToPut());
+        var next = new StoreIdentity(backup.Header.ClusterId,
+            StoreIdentity.Next(Math.Max(backup.Header.Incarnation, snapshot.Incarnation), host.Time.GetUtcNow()));
+        return await ReplaceRegistryAsync(next, content, kept, steps, Step, cancel);
     }
 
     private async Task<StepsReport> RecoverRolledBackAsync(
         ClusterRegistry registry, IReadOnlyList<string> missing, RecoverRequest request, CancellationToken cancel)
     {
-        if (_directory.Views.FirstOrDefault(view => view.HasData && missing.Contains(view.Node)) is { } living)
+        if (directory.Views.FirstOrDefault(view => view.HasData && missing.Contains(view.Node)) is { } living)
             throw Refuse.Conflict("not-destroyed", "destroyed", living.Node, "this manager is reachable, and has newer cluster state",
                 "see 'overlaynet status' on that manager");
         if (!missing.ToHashSet().SetEquals(request.Destroyed))
             throw Refuse.Conflict("say-destroyed", "destroyed", string.Join(", ", missing),
                 "this manager was rolled back, and these managers may have newer cluster state",
                 $"{RecoveryAdvice.CheckFirst(string.Join(' ', missing))}, run: overlaynet recover --destroyed {string.Join(' ', missing)}");
-        if (!await Rollback.TryAsync(registry, missing, cancel))
+        if (!await manager.Rollback.TryAsync(registry, missing, cancel))
             throw Refuse.Unavailable("another manager has newer cluster state", "wait until this manager has joined it");
         return new StepsReport
         {
@@ -120,30 +131,30 @@ internal sealed partial class ManagerPart
     /// go.</exception>
     public async Task<StepsReport> RestoreAsync(RestoreRequest request, CancellationToken cancel)
     {
-        ExternalStore.RefuseRestore(_options);
+        ExternalStore.RefuseRestore(options);
         var steps = new List<string>();
         void Step(string text)
         {
             steps.Add(text);
-            _events.Append("registry", "restore", _identity.Current.Membership.NodeName, text);
+            manager.Events.Append("registry", "restore", Self.NodeName, text);
         }
         var (backup, restored) = LoadBackup(request.File);
-        _identity.Current.Membership.RefuseOther(request.NodeName, request.Address);
+        Self.RefuseOther(request.NodeName, request.Address);
         if (Store.Record is not null && ObjectSize.Problem(backup.Content) is { } problem)
             throw Refuse.Conflict("too-large", "file", request.File,
                 $"the backup has an object that is too large for etcd, which a cluster with several managers uses: {problem}",
                 "restore the backup on a host that is not in a cluster, make the object smaller, then add the managers again");
-        if (backup.Header.ClusterId != _identity.Current.Membership.ClusterId)
+        if (backup.Header.ClusterId != Self.ClusterId)
             throw Refuse.Conflict("other-cluster", "file", request.File,
                 $"the backup is from cluster {backup.Header.ClusterId}, " +
-                    $"but this node belongs to cluster {_identity.Current.Membership.ClusterId}",
+                    $"but this node belongs to cluster {Self.ClusterId}",
                 "restore the backup on a manager of that cluster, or on a host that is not in a cluster");
-        if (!request.Force && !request.DryRun && IsWorking)
+        if (!request.Force && !request.DryRun && Store.IsWorking)
         {
             // A manager that has just been cut off has a recent confirmation, although 'status' already reports its problem.
-            if (StoreProblem is not null)
+            if (manager.StoreProblem is not null)
             {
-                NewerManager.RefuseRestore(ProbedNode.ViewsOf(await _directory.AskManagersAsync(cancel)), Snapshot.Position,
+                NewerManager.RefuseRestore(ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel)), Snapshot.Position,
                     hasMajority: false);
             }
             throw Refuse.Conflict("registry-works", "registry", null,
@@ -153,27 +164,27 @@ internal sealed partial class ManagerPart
         var (stored, unreadable) = await TryExportAsync(cancel);
         var present = stored?.Try() ?? Snapshot;
         // The agent may have followed another manager while this one's etcd was cut off.
-        if (stored is { Header.Confirmed: false } && _node.Committed is var followed
+        if (stored is { Header.Confirmed: false } && node.Committed is var followed
             && followed.Position.IsAfter(present.Position))
             present = followed;
         // The agent's cache has no tokens and no CA, so any manager that has data knows more.
         var own = stored is null && !Store.HasData ? present.Position with { Revision = 0 } : present.Position;
-        var others = await _directory.AskManagersAsync(cancel);
-        NewerManager.RefuseRestore(ProbedNode.ViewsOf(others), own, IsWorking);
+        var others = await directory.AskManagersAsync(cancel);
+        NewerManager.RefuseRestore(ProbedNode.ViewsOf(others), own, Store.IsWorking);
         if (Array.Find(others, other => other.IsRenewedManager) is { } renewed)
             throw Refuse.Conflict("manager-behind", "registry", null,
                 $"this manager's certificate has expired, and the manager at {renewed.Address.Authority} may have the cluster state",
                 "see 'overlaynet status' there");
-        var membership = _identity.Current.Membership;
+        var membership = Self;
         var self = present.Nodes.GetValueOrDefault(NodeId) ?? restored.Nodes.GetValueOrDefault(NodeId) ?? new Node
         {
             Id = NodeId,
             Name = membership.NodeName,
             Dc = membership.Dc,
             Address = membership.Address,
-            ApiPort = _options.ApiPort,
+            ApiPort = options.ApiPort,
         };
-        var plan = new RestorePlan(backup, present, stored, self, _time.GetUtcNow());
+        var plan = new RestorePlan(backup, present, stored, self, host.Time.GetUtcNow());
         var preview = backup.Preview(request.File, plan.Changes);
         if (request.DryRun)
             return preview;
@@ -181,11 +192,11 @@ internal sealed partial class ManagerPart
         var kept = stored is null ? null : Keep("restore", stored);
         Step(kept is null ? $"could not back up the current cluster state before the restore, so its files are kept: {unreadable}"
             : $"saved a backup of the current cluster state to {kept}");
-        var elsewhere = Math.Max(NewestElsewhere(), Rollback.NewerThan(present.Incarnation) ?? 0);
-        var known = new[] { restored.Incarnation, present.Incarnation, _node.Committed.Incarnation, elsewhere }.Max();
-        var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(known, _time.GetUtcNow()));
+        var elsewhere = Math.Max(manager.Others.NewestElsewhere, manager.Others.NewerSeen?.Incarnation ?? 0);
+        var known = new[] { restored.Incarnation, present.Incarnation, node.Committed.Incarnation, elsewhere }.Max();
+        var next = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(known, host.Time.GetUtcNow()));
         await WaitForCertificateAsync(backup with { Content = plan.Content }, cancel);
-        return await ReplaceRegistryAsync(identity, plan.Content, kept, steps, Step, cancel) with { Changes = plan.Changes };
+        return await ReplaceRegistryAsync(next, plan.Content, kept, steps, Step, cancel) with { Changes = plan.Changes };
     }
 
     /// <summary>A new etcd needs a valid certificate. Renewal, which keeps trying, gets the CA key from what is being restored.</summary>
@@ -194,9 +205,9 @@ internal sealed partial class ManagerPart
         _restoring = restored;
         try
         {
-            var begun = _time.GetTimestamp();
-            while (_identity.Current.Certificate.NotAfter < _time.GetUtcNow() && _time.GetElapsedTime(begun) < RenewalTimeout)
-                await Task.Delay(LookForRegistry, _time, cancel);
+            var begun = host.Time.GetTimestamp();
+            while (identity.Current.Certificate.NotAfter < host.Time.GetUtcNow() && host.Time.GetElapsedTime(begun) < RenewalTimeout)
+                await Task.Delay(LookForRegistry, host.Time, cancel);
         }
         finally
         {
@@ -212,7 +223,7 @@ internal sealed partial class ManagerPart
             stored.Try();
             return (stored, null);
         }
-        catch (Exception e) when (e is InvalidDataException || (e is RegistryException && !IsWorking))
+        catch (Exception e) when (e is InvalidDataException || (e is RegistryException && !Store.IsWorking))
         {
             return (null, e.Message);
         }
@@ -224,13 +235,13 @@ internal sealed partial class ManagerPart
     /// <exception cref="InvalidDataException">A record is damaged.</exception>
     public async Task<(string Certificate, string Authorities)> SignOwnAsync(string csr, CancellationToken cancel)
     {
-        var (stored, self) = (_restoring ?? await ExportAsync(cancel, isPolled: true), _identity.Current.Membership);
-        var node = stored.Try().Nodes.GetValueOrDefault(NodeId) ?? throw Refuse.NodeUnknown(NodeId);
-        if (node.Role != NodeRole.Manager)
+        var (stored, self) = (_restoring ?? await ExportAsync(cancel, isPolled: true), Self);
+        var member = stored.Try().Nodes.GetValueOrDefault(NodeId) ?? throw Refuse.NodeUnknown(NodeId);
+        if (member.Role != NodeRole.Manager)
             throw Refuse.Forbidden(self.NodeName, "this node was demoted, and only a manager signs its own certificate",
                 "join it again with a worker token");
         var record = stored.Authority;
-        using var authority = CertificateAuthority.Load(record.CertificatePem, record.KeyPem, _time, _options.CertificateLife);
+        using var authority = CertificateAuthority.Load(record.CertificatePem, record.KeyPem, host.Time, options.CertificateLife);
         return (authority.Sign(csr, new CertificateSubject(NodeId, NodeRole.Manager, self.ClusterId), self.NodeName, self.Address),
             record.TrustPem);
     }
@@ -252,12 +263,12 @@ internal sealed partial class ManagerPart
 
     /// <param name="kept">The file that has the present registry; it goes when nothing comes of it.</param>
     private async Task<StepsReport> ReplaceRegistryAsync(
-        StoreIdentity identity, IReadOnlyList<Put> content, string? kept, List<string> steps,
+        StoreIdentity next, IReadOnlyList<Put> content, string? kept, List<string> steps,
         Action<string> step, CancellationToken cancel)
     {
         try
         {
-            await Store.ReplaceAsync(identity, content, isBackedUp: kept is not null, step, cancel);
+            await Store.ReplaceAsync(new NextRegistry(next, content, IsBackedUp: kept is not null, step), cancel);
         }
         catch (Exception e) when (e is RegistryStoreException or IOException)
         {
@@ -266,31 +277,31 @@ internal sealed partial class ManagerPart
                 File.Delete(kept);
             throw Refuse.Unavailable($"{e.Reason()}; the cluster state is unchanged");
         }
-        await Ready.WaitAsync(cancel);
+        await manager.Ready.WaitAsync(cancel);
         // The new registry may be at the revision that the old one had, so a change of that tells nothing.
-        while (Registry!.Current.Incarnation < identity.Incarnation)
-            await Task.Delay(LookForRegistry, _time, cancel);
+        while (manager.Registry!.Current.Incarnation < next.Incarnation)
+            await Task.Delay(LookForRegistry, host.Time, cancel);
         // The other managers may still have a majority. Once they have this report, they accept no more changes in the old store.
-        await Peers.ExchangeWithOthersAsync(NodeId, cancel);
+        await manager.Peers.ExchangeWithOthersAsync(NodeId, cancel);
         step("no addresses are allocated until every remaining node has reported its endpoints, " +
             "and floating VIP leases are granted only after the old leases have expired");
         step("managers that are still running rejoin automatically; remove destroyed nodes with 'overlaynet node rm --force NAME', " +
             "and replace lost managers");
-        return new StepsReport { Steps = steps, Incarnation = identity.Incarnation, Revision = Registry.Current.Revision };
+        return new StepsReport { Steps = steps, Incarnation = next.Incarnation, Revision = manager.Registry.Current.Revision };
     }
 
     private async Task RefuseWhileAMajorityLivesAsync(RecoverRequest request, List<Node> others, CancellationToken cancel)
     {
-        var alive = await Task.WhenAll(others.Select(node => AnswersAsync(node, cancel)));
+        var alive = await Task.WhenAll(others.Select(other => AnswersAsync(other, cancel)));
         var reachable = others.Where((_, i) => alive[i]).ToList();
         if (reachable.FirstOrDefault(n => request.Destroyed.Contains(n.Name)) is { } living)
             throw Refuse.Conflict("not-destroyed", "destroyed", living.Name, "this manager is still reachable",
                 "leave the manager out of --destroyed, or shut it down permanently first");
         var voters = others.Count + 1;
-        if (IsWorking || NewerManager.Serving(ProbedNode.ViewsOf(await _directory.AskManagersAsync(cancel)), Snapshot.Position) is not null)
+        if (Store.IsWorking || NewerManager.Serving(ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel)), Snapshot.Position) is not null)
             throw Refuse.Conflict("majority-lives", "registry", null, "a majority of the managers is working",
                 "no recovery is needed; check the managers with 'overlaynet node ls --managers'");
-        if ((reachable.Count + 1) * 2 > voters && !IsStuck)
+        if ((reachable.Count + 1) * 2 > voters && !manager.IsStuck)
             throw Refuse.Conflict("majority-lives", "registry", null,
                 $"{reachable.Count + 1} of {voters} managers are reachable (this manager and " +
                     $"{string.Join(", ", reachable.Select(n => n.Name))}), which is a majority; they elect a leader automatically",
@@ -304,24 +315,15 @@ internal sealed partial class ManagerPart
                     $"overlaynet recover {string.Join(' ', others.Except(reachable).Select(n => $"--destroyed {n.Name}"))}");
     }
 
-    private async Task<bool> AnswersAsync(Node node, CancellationToken cancel)
+    private async Task<bool> AnswersAsync(Node other, CancellationToken cancel)
     {
-        if (Peers.Last(node.Id) is { Age: var age } && age < ManagerPeers.Fresh)
+        if (manager.Peers.Last(other.Id) is { Age: var age } && age < ManagerPeers.Fresh)
             return true;
-        using var timeout = cancel.WithTimeout(TimeSpan.FromSeconds(2));
-        foreach (var port in new[] { node.ApiPort, _options.EtcdClientPort, _options.EtcdPeerPort })
+        using var timeout = cancel.WithTimeout(TimeSpan.FromSeconds(2), host.Time);
+        foreach (var port in new[] { other.ApiPort, options.EtcdClientPort, options.EtcdPeerPort })
         {
-            using var socket = new System.Net.Sockets.Socket(node.Address.AddressFamily, System.Net.Sockets.SocketType.Stream,
-                System.Net.Sockets.ProtocolType.Tcp);
-            try
-            {
-                await socket.ConnectAsync(node.Address, port, timeout.Token);
+            if (await host.Transport.IsListeningAsync(other.Address, port, timeout.Token))
                 return true;
-            }
-            catch (Exception e) when (e is System.Net.Sockets.SocketException or OperationCanceledException)
-            {
-                // Refused or silent; another port may answer.
-            }
         }
         return false;
     }
@@ -330,16 +332,13 @@ internal sealed partial class ManagerPart
     {
         try
         {
-            return await Store.ExportAsync(_identity.Current.Membership.NodeName, isPolled, cancel);
+            return await Store.ExportAsync(cancel, isPolled);
         }
         catch (RegistryStoreException e)
         {
             throw Refuse.Unavailable(e);
         }
     }
-
-    /// <summary>A majority has been heard of just now.</summary>
-    public bool IsWorking => Store.Switch is { } store && store.SinceConfirmed < TimeSpan.FromSeconds(4);
 
     /// <returns>The file that has it now.</returns>
     /// <exception cref="RegistryException">It cannot be written.</exception>

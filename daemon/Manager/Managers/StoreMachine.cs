@@ -1,0 +1,53 @@
+namespace OverlayNet.Daemon.Managers;
+
+/// <summary>
+/// The life cycle of a manager's store as a pure function: a state and an input give the next state and what to do.
+/// <see cref="ManagerStore"/> carries out each action, and gives its result as the next input.
+/// </summary>
+internal static class StoreMachine
+{
+    private const int MaxHangs = 2;
+    private static readonly TimeSpan StableAfter = TimeSpan.FromSeconds(20);
+
+    public static (StoreState State, StoreAction Action) Step(StoreState state, StoreInput input) => input switch
+    {
+        StoreInput.Checked(var facts) => Check(CountCrashes(state, facts)),
+        StoreInput.Asked(var standing) => Judge(state, standing),
+        StoreInput.Joined => (new StoreState(), StoreAction.Open),
+        StoreInput.Working => (state with { Phase = StorePhase.Serving, Hangs = 0 }, StoreAction.Wait),
+        StoreInput.Replaced => (new StoreState { Phase = StorePhase.Serving }, StoreAction.Wait),
+        _ => (state with { Phase = StorePhase.Troubled }, StoreAction.Wait),
+    };
+
+    private static StoreState CountCrashes(StoreState state, StoreFacts facts)
+    {
+        var since = facts.IsRunning ? state.RunningSince ?? facts.Now : (TimeSpan?)null;
+        var crashes = facts.HasCrashed ? state.Crashes + 1 : facts.Now - since > StableAfter ? 0 : state.Crashes;
+        return state with { Facts = facts, RunningSince = since, Crashes = crashes };
+    }
+
+    private static (StoreState, StoreAction) Check(StoreState state) => state.Facts switch
+    {
+        { Kind: StoreKind.External } facts => (state, facts.IsOpen ? StoreAction.Wait : StoreAction.Open),
+        { Kind: StoreKind.None } or { IsSuperseded: true } or { IsContradicted: true } => Join(state),
+        { Kind: StoreKind.Embedded } => (state, StoreAction.Wait),
+        _ when state.IsBroken || state.Phase == StorePhase.Troubled => (state, StoreAction.AskOthers),
+        { IsOpen: true, HasQuorum: false } => (state, StoreAction.AskOthers),
+        _ => Continue(state),
+    };
+
+    /// <summary>Decides whether the others work without this member, and it cannot return with the data that it has.</summary>
+    private static (StoreState, StoreAction) Judge(StoreState state, Standing standing)
+    {
+        if (standing == Standing.Removed || (state.IsBroken && standing != Standing.Unknown))
+            return Join(state);
+        // A member whose log contradicts the majority's can also hang at its start instead of crashing.
+        var hangs = standing == Standing.Member && state.Facts is { IsOpen: false, IsRunning: true, Generation: > 0 } ? state.Hangs + 1 : 0;
+        return hangs < MaxHangs ? Continue(state with { Hangs = hangs }) : Join(state with { Hangs = 0 });
+    }
+
+    private static (StoreState, StoreAction) Join(StoreState state) => (state with { Phase = StorePhase.Joining }, StoreAction.Join);
+
+    private static (StoreState, StoreAction) Continue(StoreState state) =>
+        (state, state.Facts is { IsOpen: true, Generation: > 0 } ? StoreAction.Maintain : StoreAction.Open);
+}

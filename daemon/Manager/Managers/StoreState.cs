@@ -1,0 +1,103 @@
+namespace OverlayNet.Daemon.Managers;
+
+internal enum StoreKind
+{
+    /// <summary>This manager has no usable database, and no etcd member.</summary>
+    None,
+    Embedded,
+    Member,
+    External,
+}
+
+internal enum StorePhase
+{
+    /// <summary>Nothing has been tried yet with this data.</summary>
+    Starting,
+    Serving,
+
+    /// <summary>The last action failed.</summary>
+    Troubled,
+
+    /// <summary>It asks the other managers for a place in their store.</summary>
+    Joining,
+}
+
+internal enum StoreAction
+{
+    Wait,
+
+    /// <summary>Start the member and open the registry in it, or connect to the external etcd.</summary>
+    Open,
+
+    /// <summary>Keep the open member running, and do the leader's duties.</summary>
+    Maintain,
+
+    /// <summary>Find out this member's <see cref="Standing"/>.</summary>
+    AskOthers,
+
+    /// <summary>Become a new member of the other managers' store. The present data stays until they have agreed.</summary>
+    Join,
+}
+
+/// <summary>What can be seen of a manager's store without asking anybody.</summary>
+internal sealed record StoreFacts
+{
+    /// <summary>By a monotonic clock.</summary>
+    public TimeSpan Now { get; init; }
+    public StoreKind Kind { get; init; }
+
+    /// <summary>The registry has been opened in this run of the daemon.</summary>
+    public bool IsOpen { get; init; }
+
+    /// <summary>Of the data on this host; 0: a new member that has never served.</summary>
+    public long Generation { get; init; }
+    public bool IsRunning { get; init; }
+
+    /// <summary>etcd has exited by itself since it was last started, and not because its port was taken.</summary>
+    public bool HasCrashed { get; init; }
+    public bool IsDataMissing { get; init; }
+    public bool HasQuorum { get; init; }
+
+    /// <summary>Another store serves a later generation.</summary>
+    public bool IsSuperseded { get; init; }
+
+    /// <inheritdoc cref="MemberDivergence"/>
+    public bool IsContradicted { get; init; }
+}
+
+/// <summary>The whole state of the <see cref="StoreMachine"/>.</summary>
+internal sealed record StoreState
+{
+    private const int MaxCrashes = 3;
+
+    public StorePhase Phase { get; init; }
+    public StoreFacts Facts { get; init; } = new();
+
+    /// <summary>Since etcd last ran for a while.</summary>
+    public int Crashes { get; init; }
+
+    /// <summary>Attempts in a row at which the member ran but did not serve, although the others had a majority.</summary>
+    public int Hangs { get; init; }
+    public TimeSpan? RunningSince { get; init; }
+
+    public bool KeepsCrashing => Crashes >= MaxCrashes;
+
+    public bool IsBroken => Facts.IsDataMissing || (KeepsCrashing && !Facts.IsRunning);
+}
+
+internal abstract record StoreInput
+{
+    /// <summary>About once a second.</summary>
+    public sealed record Checked(StoreFacts Facts) : StoreInput;
+
+    public sealed record Asked(Standing Standing) : StoreInput;
+
+    public sealed record Joined : StoreInput;
+
+    public sealed record Working : StoreInput;
+
+    public sealed record Failed : StoreInput;
+
+    /// <summary>An operator's command, or the move to etcd, has put another store in its place.</summary>
+    public sealed record Replaced : StoreInput;
+}
