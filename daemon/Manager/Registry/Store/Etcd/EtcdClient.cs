@@ -53,6 +53,8 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     private readonly EtcdClientOptions _options;
     private readonly Lock _gate = new();
     private readonly Dictionary<Uri, IEtcdChannel> _channels = [];
+
+    // Never disposed: calls and watches that are under way when the store is replaced still ask for their tokens.
     private readonly CancellationTokenSource _stop = new();
     private Task _probing = Task.CompletedTask;
     private long? _loggedMoveAt;
@@ -64,6 +66,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     private long _confirmedAt;
     private ulong _clusterId;
     private string _trouble = "";
+    private bool _isDisposed;
 
     public EtcdClient(EtcdClientOptions options)
     {
@@ -204,6 +207,8 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     {
         lock (_gate)
         {
+            if (_isDisposed)
+                throw new RegistryStoreException(StoreSwitch.ReplacedReason);
             if (!_channels.TryGetValue(member, out var channel))
                 _channels[member] = channel = _options.Connect(member);
             return channel;
@@ -239,7 +244,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
             }
             changed = Exchange();
         }
-        Cancel(changed);
+        changed?.Cancel();
     }
 
     public async ValueTask DisposeAsync()
@@ -251,9 +256,8 @@ internal sealed partial class EtcdClient : IAsyncDisposable
             foreach (var channel in _channels.Values)
                 channel.Dispose();
             _channels.Clear();
+            _isDisposed = true;
         }
-        _stop.Dispose();
-        _homeChanges.Dispose();
     }
 
     private static uint Hash(string text)
@@ -277,12 +281,6 @@ internal sealed partial class EtcdClient : IAsyncDisposable
         var old = _homeChanges;
         _homeChanges = new CancellationTokenSource();
         return old;
-    }
-
-    private static void Cancel(CancellationTokenSource? source)
-    {
-        source?.Cancel();
-        source?.Dispose();
     }
 
     private async Task<TimeSpan> ProbeAsync(ByteString key)
@@ -340,7 +338,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
             _returnAfter = Return.Min;
             changed = Exchange();
         }
-        Cancel(changed);
+        changed?.Cancel();
     }
 
     private async Task DiscoverAsync()
@@ -371,7 +369,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
                 changed = Exchange();
             }
         }
-        Cancel(changed);
+        changed?.Cancel();
     }
 
     private static partial class Log
