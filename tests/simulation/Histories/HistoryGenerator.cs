@@ -1,0 +1,65 @@
+using static OverlayNet.Simulation.Histories.StepKind;
+
+namespace OverlayNet.Simulation.Histories;
+
+/// <summary>
+/// Makes a history from a seed, as a series of incidents: a few faults with changes between them, perhaps a command that an operator in a
+/// hurry might give, and usually an end. Independent random steps would leave the cluster broken nearly all the time.
+/// </summary>
+internal static class HistoryGenerator
+{
+    private static readonly StepKind[] Changes =
+    [
+        CreateNetwork, CreateNetwork, CreateNetwork, CreateNetwork, RotateToken, RotateToken, StartContainer, StartContainer,
+        StartContainer, StartContainer, StopContainer, StopContainer, CreateVip, Backup,
+    ];
+
+    private static readonly StepKind[] Outages =
+        [Partition, Partition, CloseEtcdPorts, ClosePeerPort, KillDaemon, PowerOff, PowerOff, PowerOff, FillDisk, Boot, Boot];
+
+    private static readonly StepKind[] Losses = [RollBack, RollBack, RollBackManagers, RollBackManagers, LoseStore, DamageStore, Destroy];
+    private static readonly StepKind[] RoleChanges = [Promote, Promote, Demote, Demote, Join, RemoveNode, RotateAuthority];
+    private static readonly StepKind[] Commands = [Recover, Recover, Recover, Restore];
+
+    public static History Generate(int seed, int length)
+    {
+        var random = new Random(seed);
+        var (managers, isOrdinary) = (new[] { 1, 1, 2, 3, 3, 3, 4 }[random.Next(7)], random.Next(4) == 0);
+        var hosts = Math.Max(2, managers + random.Next(managers > 2 ? 2 : 3));
+        var steps = new List<Step>();
+        void Add(StepKind kind, double seconds) => steps.Add(new Step(kind, random.Next(60), random.Next(60), seconds));
+        void AddAny(StepKind[] kinds, int count, double seconds)
+        {
+            for (var i = 0; i < count; i++)
+                Add(kinds[random.Next(kinds.Length)], seconds * random.Next(3));
+        }
+        while (steps.Count < length)
+        {
+            AddAny(Changes, random.Next(3), 0.25);
+            if (!isOrdinary && random.Next(2) == 0)
+                Add(SnapshotDisks, 0);
+            AddAny(isOrdinary ? [Promote, Demote] : RoleChanges, random.Next(4) / 3, 2);
+            AddAny(Changes, 1 + random.Next(4), 0.25);
+            for (var faults = 1 + random.Next(3); faults > 0; faults--)
+            {
+                AddAny(isOrdinary || random.Next(3) > 0 ? Outages : Losses, 1, 1.5);
+                AddAny(Changes, random.Next(4), 0.25);
+            }
+            if (random.Next(5) == 0)
+                Add(Wait, random.Next(3) == 0 ? 60 : 12);
+            if (!isOrdinary && random.Next(3) == 0)
+            {
+                Add(Wait, 5);
+                AddAny(Commands, 1, 2);
+                AddAny(Changes, random.Next(3), 0.25);
+            }
+            if (!isOrdinary && random.Next(60) == 0)
+                Add(Expire, 0);
+            if (random.Next(5) > 0)
+                Add(Heal, 2 + random.Next(8));
+            if (!isOrdinary && random.Next(2) == 0)
+                Add(FollowAdvice, 3);
+        }
+        return new History(seed, hosts, managers, isOrdinary, steps[..length]);
+    }
+}

@@ -1,0 +1,135 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Managers;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Registry.Store.Etcd.Wire;
+using OverlayNet.Simulation.Daemons;
+using OverlayNet.Simulation.Etcd;
+
+namespace OverlayNet.Simulation.Histories;
+
+/// <summary>What must hold throughout a history, and at its end.</summary>
+internal sealed class Invariants
+{
+    // For two stores to notice each other, and for the leases of the older one to end.
+    private static readonly TimeSpan FencingTime = TimeSpan.FromSeconds(25);
+    private readonly World _world;
+    private readonly HashSet<string> _readFiles = [];
+    private TimeSpan _brokenAt;
+
+    public Invariants(World world)
+    {
+        _world = world;
+        world.Lan.Clock.Ticking += CheckGates;
+        world.Lan.Raft.Replacing = CheckRebuild;
+        foreach (var host in world.Hosts)
+            host.Starting += daemon => daemon.Follower.Advancing += (known, next) => CheckServing(host, known, next);
+    }
+
+    private Ledger Ledger => _world.Ledger;
+
+    /// <param name="isFault">The step that has just been taken may destroy copies.</param>
+    public void CheckDurability(bool isFault)
+    {
+        foreach (var (key, name) in Ledger.Writes.Where(write => !Ledger.Saved.Contains(write.Key) && !IsInMemory(write.Key)).ToList())
+        {
+            ReadSavedCopies();
+            if (Ledger.Saved.Contains(key) || _world.Hosts.Exists(host => IsOnDisk(host, key)))
+                continue;
+            Ledger.Writes.Remove(key);
+            if (!isFault)
+                _world.Fail("durability", $"the last copy of {name} is gone");
+        }
+    }
+
+    public void CheckAddresses()
+    {
+        var containers = _world.Hosts.SelectMany(host => host.Containers.Values);
+        // A container that starts while there are two registries is unknown to one of them.
+        if (Ledger.SplitAt is not null)
+            Ledger.Forgettable.UnionWith(containers.Select(endpoint => endpoint.Name));
+        RequireDistinct(containers.Where(endpoint => !Ledger.Forgettable.Contains(endpoint.Name)), "running containers");
+        foreach (var host in _world.Managers)
+            RequireDistinct(host.Daemon!.Registry?.Current.Endpoints.Values ?? [], $"endpoints on {host.Name}");
+    }
+
+    /// <summary>The cluster has converged on this registry.</summary>
+    public void CheckEnd(Host manager, string workerToken)
+    {
+        var registry = manager.Daemon!.Registry!.Current;
+        ReadSavedCopies();
+        Ledger.Read(manager.Daemon.Findings.Select(finding => $"{finding.Message}; {finding.Remedy}"));
+        if (Ledger.Revoked.Contains(workerToken))
+            _world.Fail("revocation", "a rotated worker token is valid again, and nothing has said so");
+        var removed = _world.Members.FindAll(host => host.Daemon!.IsRemoved);
+        foreach (var (key, name) in Ledger.Writes)
+        {
+            if (!Has(registry, key) && !Ledger.Saved.Contains(key) && !removed.Exists(host => IsOnDisk(host, key))
+                && !_world.Hosts.Exists(host => IsKeptAside(host, key)))
+                _world.Fail("durability", $"{name} is neither in the registry nor in a saved copy that status names");
+        }
+        RequireDistinct(_world.Members.Except(removed).SelectMany(host => host.Daemon!.Follower.Current.ContainersOn(host.Daemon.Self.NodeId)),
+            "connected containers");
+    }
+
+    private static bool Has(Snapshot snapshot, string key) =>
+        key[(key.IndexOf('/') + 1)..] is var id && (snapshot.Networks.ContainsKey(id) || snapshot.Vips.ContainsKey(id));
+
+    private static bool IsOnDisk(Host host, string key) => Has(host.Daemon?.Follower.Saved ?? host.Disk.CachedCopy, key)
+        || host.Disk.ReadableStores().Any(store => store.Log.Has(key));
+
+    /// <summary><c>status</c> names the files of a store that could not be saved as a backup.</summary>
+    private static bool IsKeptAside(Host host, string key) => Directory.Exists($"{host.Disk.State}/previous-stores") && IsOnDisk(host, key);
+
+    private bool IsInMemory(string key) => _world.Hosts.Exists(host => host.Daemon is { } daemon && Has(daemon.Follower.Committed, key));
+
+    private void ReadSavedCopies()
+    {
+        foreach (var host in _world.Hosts)
+        {
+            var folder = BackupSchedule.FolderIn(host.Disk.State);
+            if (!Directory.Exists(folder))
+                continue;
+            foreach (var file in Directory.GetFiles(folder, "before-*").Where(_readFiles.Add))
+                Ledger.Saved.UnionWith(BackupFile.Load(file).Content.Select(put => put.Key));
+        }
+    }
+
+    private void RequireDistinct(IEnumerable<Endpoint> endpoints, string what)
+    {
+        if (endpoints.GroupBy(endpoint => endpoint.Address4).FirstOrDefault(same => same.Count() > 1) is { } twins)
+            _world.Fail("ownership", $"{what} {string.Join(" and ", twins.Select(endpoint => endpoint.Name))} have {twins.Key}");
+    }
+
+    private void CheckGates()
+    {
+        if (!_world.IsWhole || Ledger.SplitAt > _brokenAt)
+            _brokenAt = _world.Now;
+        if (_world.Now - _brokenAt > FencingTime && _world.Serving?.Daemon!.Registry!.IsRolledBack == false)
+            Ledger.SplitAt = null;
+        if (Ledger.SplitAt is not null && _world.Now - _brokenAt <= FencingTime)
+            return;
+        var open = _world.Hosts.SelectMany(host => host.Fences?.Open ?? [], (host, address) => (host.Name, Address: address));
+        if (open.GroupBy(gate => gate.Address, gate => gate.Name).FirstOrDefault(same => same.Count() > 1) is { } twins)
+            _world.Fail("fencing", $"{twins.Key} has open gates on {string.Join(" and ", twins)}");
+    }
+
+    private void CheckServing(Host host, Snapshot known, Snapshot next)
+    {
+        // Nothing in a history removes a network or a floating VIP, except a choice of the operator.
+        if (Ledger.Choosing > 0 || (known.Incarnation != next.Incarnation && known.Incarnation <= Ledger.ChosenUpTo))
+            return;
+        var lost = known.Networks.Values.Where(network => !next.Networks.ContainsKey(network.Id)).Select(network => network.Name)
+            .Concat(known.Vips.Values.Where(vip => !next.Vips.ContainsKey(vip.Id)).Select(vip => vip.Name));
+        if (lost.FirstOrDefault() is { } name)
+            _world.Fail("serving", $"{host.Name} stops serving {name}, which nobody asked for");
+    }
+
+    private void CheckRebuild(FakeMember current, Member removed)
+    {
+        var machine = _world.Lan.At(new Uri(removed.PeerURLs[0]).Host)!;
+        var data = machine.Disk.ReadableStores().FirstOrDefault(store => store.MemberId == removed.ID);
+        if (data is not null && !removed.IsLearner && current.Log.Continues(data.Log)
+            && data.Log.Index >= current.Leader!.Confirmed.GetValueOrDefault(removed.ID) && machine.Etcd?.ExitReason == "stopped")
+            _world.Fail("rebuild", $"{machine.Name} discards an intact store, which only has to catch up");
+    }
+}

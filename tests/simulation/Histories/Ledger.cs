@@ -1,0 +1,48 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Simulation.Histories;
+
+/// <summary>What the operator has done and been told in a history, against which the <see cref="Invariants"/> are checked.</summary>
+internal sealed class Ledger
+{
+    /// <summary>The names of acknowledged networks and floating VIPs, by their keys, until a fault destroys every copy.</summary>
+    public Dictionary<string, string> Writes { get; } = [];
+
+    /// <summary>The keys in the saved copies that <c>status</c> has named.</summary>
+    public HashSet<string> Saved { get; } = [];
+
+    /// <summary>The keys of objects that existed when the operator last chose to replace the cluster state.</summary>
+    public HashSet<string> Discardable { get; } = [];
+
+    /// <summary>Worker tokens that were rotated, and of whose return the operator has not been warned.</summary>
+    public HashSet<string> Revoked { get; } = [];
+
+    /// <summary>Generations that a restore or the choice of a history has begun, in which nodes may stop serving what they had.</summary>
+    public long ChosenUpTo { get; set; }
+
+    /// <summary>How many such commands are running.</summary>
+    public int Choosing { get; set; }
+
+    /// <summary>
+    /// A rollback, or a command that was given against the facts, may have made two registries. They cannot fence each other until they
+    /// have been in contact for a while.
+    /// </summary>
+    public TimeSpan? SplitAt { get; set; }
+
+    /// <summary>Containers whose address a registry may have forgotten, by name.</summary>
+    public HashSet<string> Forgettable { get; } = [];
+
+    /// <summary>The commands that were taken from <c>status</c>.</summary>
+    public List<string> Repairs { get; } = [];
+
+    /// <summary>Takes what a command or <c>status</c> has printed.</summary>
+    public void Read(IEnumerable<string> lines)
+    {
+        if (lines.Any(line => line.Contains("revoked since work again", StringComparison.Ordinal)
+            || line.Contains("revocations included", StringComparison.Ordinal)
+            || line.Contains("rotations of tokens", StringComparison.Ordinal)))
+            Revoked.Clear();
+    }
+
+    public void Read(StepsReport report) => Read(report.Steps.Concat(report.Changes ?? []));
+}

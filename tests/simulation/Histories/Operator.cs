@@ -1,0 +1,174 @@
+using OverlayNet.Contracts;
+using OverlayNet.Contracts.Routes;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Simulation.Daemons;
+using OverlayNet.Simulation.Machines;
+
+namespace OverlayNet.Simulation.Histories;
+
+/// <summary>Gives the commands that change or repair a cluster, and writes their results into the <see cref="Ledger"/>.</summary>
+internal sealed class Operator(World world)
+{
+    private const string Run = "run: overlaynet ";
+    private const int MaxVips = 2;
+    private int _networks, _vips, _backups;
+
+    private Ledger Ledger => world.Ledger;
+
+    /// <summary>The newest backup that was copied off a host; null: none.</summary>
+    public string? Backup { get; private set; }
+
+    public Task<bool> CreateNetworkAsync(Host manager)
+    {
+        var request = new NetworkCreateRequest { Name = $"net{++_networks}", Subnet = $"10.{_networks}.0.0/24" };
+        return world.CommandAsync(manager, $"network create {request.Name}",
+            async () => Ledger.Writes[Kinds.Network.Key((await manager.CallAsync(NetworksApi.Create, request)).Id)] = request.Name);
+    }
+
+    public Task CreateVipAsync(Host manager, Host first, Host second)
+    {
+        if (_vips == MaxVips)
+            return Task.CompletedTask;
+        var request = new VipCreateRequest
+        {
+            Name = $"vip{++_vips}",
+            Vrid = _vips,
+            Interface = "eth0",
+            Addresses = [$"192.0.2.{100 + _vips}/24"],
+            Priorities = [.. new[] { first, second }.Distinct().Select((host, rank) => $"{host.Name}={150 - (50 * rank)}")],
+        };
+        return world.CommandAsync(manager, $"floating-vip create {request.Name} {string.Join(' ', request.Priorities)}",
+            async () => Ledger.Writes[Kinds.Vip.Key((await manager.CallAsync(VipsApi.Create, request)).Id)] = request.Name);
+    }
+
+    public Task RotateTokenAsync(Host manager) => world.CommandAsync(manager, "token rotate worker", async () =>
+    {
+        var before = await manager.CallAsync(TokensApi.Show);
+        await manager.CallAsync(TokensApi.Rotate.With(("role", "worker")));
+        Ledger.Revoked.Add(before.Worker);
+    });
+
+    public Task BackupAsync(Host manager) => world.CommandAsync(manager, "backup", async () =>
+    {
+        var file = Path.Combine(world.Directory, $"{++_backups}.backup");
+        await manager.Daemon!.Manager!.Recovery.BackupAsync(file, default);
+        Backup = file;
+    });
+
+    public Task RestoreAsync(Host host, RestoreRequest request) => ChooseAsync(host, $"restore {request.File}",
+        () => host.Daemon is { } daemon ? daemon.Manager!.Recovery.RestoreAsync(request, default) : host.RestoreAsync(request.File));
+
+    public Task RecoverAsync(Host manager, IReadOnlyList<string> destroyed) =>
+        world.CommandAsync(manager, $"recover --destroyed {string.Join(' ', destroyed)}", async () =>
+        {
+            NoteSplit();
+            var position = manager.Daemon!.Manager!.Known.Position;
+            var newer = NewerManagers(manager, position);
+            Ledger.Read(await manager.Daemon.Manager.Recovery.RecoverAsync(new RecoverRequest { Destroyed = destroyed }, default));
+            if (newer.Intersect(NewerManagers(manager, position)).FirstOrDefault() is { } other)
+                world.Fail("recover", $"{manager.Name} recovers although it reaches {other.Self.NodeName}, which has newer data");
+        });
+
+    /// <summary>A second registry may exist from now on, which does not know the running containers.</summary>
+    public void NoteSplit()
+    {
+        Ledger.SplitAt = world.Now;
+        Ledger.Forgettable.UnionWith(world.Hosts.SelectMany(host => host.Containers.Keys));
+    }
+
+    /// <summary>The commands that <c>status</c> prints on any host, without those that give up a host that still has its disk.</summary>
+    public List<(Host Host, string Command)> Advice() =>
+    [
+        .. from host in world.Members
+           where !host.Daemon!.IsRemoved
+           from remedy in host.Daemon!.Findings.Where(finding => finding.Severity == Severity.Error).Select(finding => finding.Remedy)
+               .Append(host.Daemon.Rejection)
+           where remedy?.Contains(Run, StringComparison.Ordinal) == true
+           let command = remedy[(remedy.IndexOf(Run, StringComparison.Ordinal) + Run.Length)..]
+           where command.Split(' ') is not (["node", "rm", ..] or ["recover", ..]) || command.Split(' ').All(IsGone)
+           select (host, command),
+    ];
+
+    public Task FollowAsync(Host host, string command)
+    {
+        Ledger.Repairs.Add(command);
+        Ledger.Read(host.Daemon!.Findings.Select(finding => $"{finding.Message}; {finding.Remedy}"));
+        return command.Split(' ') switch
+        {
+            ["recover", .. var rest] => RecoverAsync(host, [.. rest.Skip(1)]),
+            ["restore", .., var file] => RestoreAsAdvisedAsync(host, new() { File = file == "BACKUP" ? Backup ?? file : file, Force = true }),
+            ["node", "rm", "--force", .. var names] => Task.WhenAll(names.Select(name => RemoveNodeAsync(host, name))),
+            ["join", .., var address] => JoinAsync(host, world.Hosts.Find(other => address.StartsWith($"{other.Machine.Host}:"))!),
+            ["attach", .., "--name", var name, "--interface", _] => Task.Run(() => host.StopContainer(name)),
+            _ => Task.Run(() => world.Fail("convergence", $"{host.Name} prints a command that nobody knows: {command}")),
+        };
+    }
+
+    public Task RemoveNodeAsync(Host manager, string name) =>
+        world.CommandAsync(manager, $"node rm --force {name}", () => manager.CallAsync(NodesApi.Remove.For(name).With(("force", "true"))));
+
+    /// <summary>With the token for the role that the manager has for a node of that name.</summary>
+    public Task JoinAsync(Host host, Host manager)
+    {
+        var known = manager.Daemon?.Registry?.Current.Nodes.Values.FirstOrDefault(node => node.Name == host.Name);
+        var role = known?.Role == NodeRole.Manager ? NodeRole.Manager : host.Daemon?.Self.Role ?? NodeRole.Worker;
+        return world.CommandAsync(host, $"join {manager.Name} as {role}", () => host.JoinAsync(manager, role));
+    }
+
+    /// <summary><c>status</c> prints it as the only repair, so it must not remove what this very node serves.</summary>
+    private async Task RestoreAsAdvisedAsync(Host host, RestoreRequest request)
+    {
+        var (daemon, before) = (host.Daemon!, host.Daemon!.Follower.Committed);
+        await RestoreAsync(host, request);
+        if (daemon.Registry?.Current is { } after && after.Incarnation > before.Incarnation
+            && before.Networks.Values.FirstOrDefault(network => !after.Networks.ContainsKey(network.Id)) is { } lost)
+            world.Fail("advice", $"the restore that {host.Name} recommended has removed its network {lost.Name}");
+    }
+
+    private Task<bool> ChooseAsync(Host host, string command, Func<Task<StepsReport>> run) => world.CommandAsync(host, command, async () =>
+    {
+        NoteSplit();
+        Ledger.Choosing++;
+        // The command may have had its effect although it fails, or its daemon is killed.
+        using var end = new EndOfChoice(world, host);
+        Ledger.Read(await run());
+    });
+
+    private List<SimulatedDaemon> NewerManagers(Host asker, RegistryPosition position) =>
+    [
+        .. from host in world.Managers
+           where host != asker && Lan.IsOpen(asker.Machine, host.Machine, Lan.ApiPort) && host.Daemon!.Manager!.Store.HasData
+           where world.Lan.Accepts(asker.Machine.Identity!.Current, host.Machine.Identity!.Current, needsManager: true)
+               && world.Lan.Accepts(host.Machine.Identity.Current, asker.Machine.Identity.Current, needsManager: false)
+           where host.Daemon!.Manager!.Known.Position.IsAfter(position)
+           select host.Daemon!,
+    ];
+
+    /// <summary>Whether a word is not the name of a host that is a member.</summary>
+    private bool IsGone(string word) => world.Hosts.Find(host => host.Name == word) is not { } host
+        || (host.IsRunning && host.Daemon is null or { IsRemoved: true });
+
+    private sealed class EndOfChoice : IDisposable
+    {
+        private readonly World _world;
+        private readonly CancellationTokenRegistration? _killed;
+        private bool _isEnded;
+
+        public EndOfChoice(World world, Host host) => (_world, _killed) = (world, host.Daemon?.Life.Ended.Register(End));
+
+        public void Dispose()
+        {
+            _killed?.Dispose();
+            End();
+        }
+
+        private void End()
+        {
+            if (_isEnded)
+                return;
+            _isEnded = true;
+            _world.Ledger.Choosing--;
+            _world.Ledger.ChosenUpTo = _world.Lan.Clock.UtcNow.ToUnixTimeSeconds() + 1;
+        }
+    }
+}
