@@ -12,6 +12,9 @@ public static class ErrorCodes
     /// <summary>A restore or rollback lost the node's membership. Unlike a removed node, it can join again with its containers.</summary>
     public const string NodeUnadmitted = "node-unadmitted";
 
+    /// <summary>A node's copy has changes that the managers lack. The operator chooses with <c>overlaynet converge</c>.</summary>
+    public const string Diverged = "diverged";
+
     /// <summary>The object does not match the request's If-Match, or the daemon cannot check that.</summary>
     public const string PreconditionFailed = "precondition-failed", UnsupportedPrecondition = "unsupported-precondition";
 

@@ -72,6 +72,29 @@ public sealed record StoreJoinRequest
 
     /// <inheritdoc cref="JoinRequest.EtcdVersion"/>
     public string? EtcdVersion { get; init; }
+
+    /// <summary>The store that the manager would give up; null: it has none that can be read.</summary>
+    public RegistryCopy? Data { get; init; }
+
+    /// <summary>Its member does not start. That is no reason to rebuild it if its data is an earlier state of the registry.</summary>
+    public bool OnlyIfContradicted { get; init; }
+}
+
+/// <summary>Describes a node's copy of the registry, or a manager's own store.</summary>
+/// <param name="Configuration">A digest of members, networks, services, floating VIPs and peers; null from an earlier release.</param>
+public sealed record RegistryCopy(RegistryPosition Position, string? Configuration)
+{
+    /// <summary>A digest of the CA and the join tokens; null for a node's copy, which has neither.</summary>
+    public string? Secrets { get; init; }
+
+    /// <summary>The names of the managers in a node's copy.</summary>
+    public IReadOnlyList<string> Managers { get; set; } = [];
+
+    [JsonIgnore]
+    public bool IsStore => Secrets is not null;
+
+    [JsonIgnore]
+    public string Digest => Configuration + Secrets;
 }
 
 public sealed record StoreJoinResponse
@@ -142,6 +165,23 @@ public sealed record RestoreRequest
 
     /// <summary>Only list what would change.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool DryRun { get; init; }
+
+    /// <summary>Take the objects from this node's copy if that is newer than the backup, and discard no other node's newer copy.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool KeepNewer { get; init; }
+}
+
+/// <summary>The operator's choice after a divergence: either <see cref="Keep"/> or <see cref="Take"/>.</summary>
+public sealed record ConvergeRequest
+{
+    /// <summary>Keep the managers' cluster state, and discard the diverged copies.</summary>
+    public bool Keep { get; init; }
+
+    /// <summary>The name of the node whose copy replaces the managers' cluster state.</summary>
+    public string? Take { get; init; }
+
+    /// <summary>Only list what would change.</summary>
     public bool DryRun { get; init; }
 }
 
@@ -230,6 +270,9 @@ public sealed record AssertResponse
 
     /// <summary>The node's copy had changes that the registry has lost in a rollback, rather than discarded in a restore.</summary>
     public bool LostInRollback { get; init; }
+
+    /// <summary>The node's copy may have changes that the managers have not saved, so the node saves it.</summary>
+    public bool Discarded { get; init; }
 }
 
 [JsonSourceGenerationOptions(
@@ -250,6 +293,7 @@ public sealed record AssertResponse
 [JsonSerializable(typeof(ManagersReport))]
 [JsonSerializable(typeof(RecoverRequest))]
 [JsonSerializable(typeof(RestoreRequest))]
+[JsonSerializable(typeof(ConvergeRequest))]
 [JsonSerializable(typeof(StepsReport))]
 [JsonSerializable(typeof(CertificateRequestBody))]
 [JsonSerializable(typeof(CertificateResponse))]

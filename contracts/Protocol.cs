@@ -61,4 +61,7 @@ public static class Protocol
 
     /// <summary>In an agent's <c>GET /v1/watch</c>: its <see cref="WatchMessage.History"/>, and the names of its managers.</summary>
     public const string HistoryHeader = "X-OverlayNet-History", ManagersHeader = "X-OverlayNet-Managers";
+
+    /// <summary>In the same request: the agent's <see cref="RegistryCopy.Configuration"/>.</summary>
+    public const string ConfigurationHeader = "X-OverlayNet-Configuration";
 }

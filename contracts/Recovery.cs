@@ -22,6 +22,9 @@ public sealed record ManagersView
     /// <summary>The node is a manager whose store has a majority.</summary>
     public bool Serving { get; init; }
 
+    /// <summary>That store refuses changes, because it was rolled back.</summary>
+    public bool RolledBack { get; init; }
+
     /// <summary>The node is a manager with usable etcd data on its disk.</summary>
     public bool HasData { get; init; }
 

@@ -116,6 +116,7 @@ public static class DoctorChecks
     public static readonly DoctorCheck PublishedFiltered = Warning("published.filtered");
     public static readonly DoctorCheck PublishedPort = Error("published.port");
     public static readonly DoctorCheck RecoveryConflict = Error("recovery.conflict");
+    public static readonly DoctorCheck RecoveryDiverged = Error("recovery.diverged");
     public static readonly DoctorCheck RecoveryRolledBack = Error("recovery.rolled-back");
     public static readonly DoctorCheck RecoveryUnadmitted = Error("recovery.unadmitted");
     public static readonly DoctorCheck RecoveryWaiting = Error("recovery.waiting");

@@ -5,11 +5,11 @@ public static class AgentsApi
 {
     public static readonly ApiOperation<HeartbeatRequest, HeartbeatResponse> Heartbeat =
         new("POST", "/v1/nodes/{id}/heartbeat", Access.OwnNode, "Internal: send a node's heartbeat")
-        { Quiet = true, AllowsUnknownFields = true };
+        { Quiet = true, AllowsUnknownFields = true, IsAllowedWhileDiverged = true };
 
     public static readonly ApiOperation<HealthReport, ProbeTasks> ReportHealth = new("POST", "/v1/nodes/{id}/health", Access.OwnNode,
         "Internal: report a node's health check results")
-    { Quiet = true, AllowsUnknownFields = true };
+    { Quiet = true, AllowsUnknownFields = true, IsAllowedWhileDiverged = true };
 
     public static readonly ApiOperation<NoBody, ProbeTasks> ProbeTasks = new("GET", "/v1/nodes/{id}/probes", Access.OwnNode,
         "Internal: wait for new health checks assigned to a node")
@@ -30,7 +30,7 @@ public static class AgentsApi
 
     public static readonly ApiOperation<CertificateRequestBody, CertificateResponse> Certificate =
         new("POST", "/v1/nodes/{id}/certificate", Access.OwnNode, "Internal: issue a certificate for a node's current role")
-        { AllowsUnknownFields = true };
+        { AllowsUnknownFields = true, IsAllowedWhileDiverged = true };
 
     public static readonly ApiOperation<AssertRequest, AssertResponse> Assert = new("POST", "/v1/nodes/{id}/assert", Access.OwnNode,
         "Internal: re-register a node's endpoints after a restore")
@@ -41,5 +41,6 @@ public static class AgentsApi
     };
 
     public static readonly ApiOperation<NoBody, Node> Leave = new("POST", "/v1/nodes/{id}/leave", Access.OwnNode,
-        "Internal: remove the calling node from the cluster");
+        "Internal: remove the calling node from the cluster")
+    { IsAllowedWhileDiverged = true };
 }

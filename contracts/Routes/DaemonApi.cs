@@ -41,6 +41,9 @@ public static class DaemonApi
     public static readonly ApiOperation<RecoverRequest, StepsReport> Recover = new("POST", "/v1/recover", Access.Local,
         "Recover a cluster that has lost quorum, from this surviving manager");
 
+    public static readonly ApiOperation<ConvergeRequest, StepsReport> Converge = new("POST", "/v1/converge", Access.Local,
+        "End a divergence: keep the managers' cluster state, or take a node's copy");
+
     public static readonly ApiOperation<AttachRequest, AttachResponse> Attach = new("POST", "/v1/attach", Access.Local,
         "Attach a network namespace to a network");
 

@@ -25,13 +25,13 @@ public static class ManagersApi
 
     public static readonly ApiOperation<ManagerReport, ManagerReport> Exchange = new("POST", "/v1/managers/exchange", Access.Manage,
         "Internal: exchange status between managers, once per second")
-    { Quiet = true, AllowsUnknownFields = true };
+    { Quiet = true, AllowsUnknownFields = true, IsAllowedWhileDiverged = true };
 
     public static readonly ApiOperation<StoreJoinRequest, StoreJoinResponse> JoinStore = new("POST", "/v1/managers/store", Access.Manage,
         "Internal: add a new manager as an etcd member")
-    { AllowsUnknownFields = true };
+    { AllowsUnknownFields = true, IsAllowedWhileDiverged = true };
 
     public static readonly ApiOperation<HealthReports, NoBody> ShareHealth = new("POST", "/v1/managers/health", Access.Manage,
         "Internal: accept health reports forwarded by another manager")
-    { Success = HttpStatusCode.NoContent, Quiet = true, AllowsUnknownFields = true };
+    { Success = HttpStatusCode.NoContent, Quiet = true, AllowsUnknownFields = true, IsAllowedWhileDiverged = true };
 }

@@ -54,6 +54,13 @@ public static class NodeToNodeApi
     public static readonly ApiOperation<NoBody, ManagersView> ManagersView = new("GET", "/v1/peer/cluster", Access.Anyone,
         "Say where the managers are");
 
+    public static readonly ApiOperation<NoBody, RegistrySnapshot> DivergedCopy = new("GET", "/v1/peer/diverged/copy", Access.Anyone,
+        "Show a manager this node's copy of the cluster state, while that has diverged");
+
+    public static readonly ApiOperation<NoBody, NoBody> DivergedStore = new("GET", "/v1/peer/diverged/store", Access.Anyone,
+        "Show a manager this manager's own store as a backup, while that has diverged")
+    { ContentType = ContentTypes.JsonLines };
+
     public static readonly ApiOperation<NoBody, NoBody> CheckEtcd = new("POST", "/v1/peer/etcd/check", Access.Anyone,
         "Check that this node can run an etcd member");
 }

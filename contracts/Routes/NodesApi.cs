@@ -13,7 +13,10 @@ public static class NodesApi
 
     public static readonly ApiOperation<NoBody, Node> Remove = new("DELETE", "/v1/nodes/{ref}", Access.Manage,
         "Remove a node and the endpoints on it")
-    { Query = [new("force", "true: remove the node even if its daemon is running or it has endpoints", IsFlag: true)] };
+    {
+        Query = [new("force", "true: remove the node even if its daemon is running or it has endpoints", IsFlag: true)],
+        IsAllowedWhileDiverged = true,
+    };
 
     public static readonly ApiOperation<NoBody, Node> CheckRemoval = new("GET", "/v1/nodes/{ref}/removal", Access.Manage,
         "Check whether a node can be removed, without removing it")

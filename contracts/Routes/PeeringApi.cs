@@ -36,5 +36,5 @@ public static class PeeringApi
 
     public static readonly ApiOperation<PeerTrustRequest, PeerTrustResponse> Trust = new("POST", "/v1/peering/trust", Access.Anyone,
         "Internal: prove this cluster's current CAs to a peer cluster")
-    { Quiet = true, AllowsUnknownFields = true };
+    { Quiet = true, AllowsUnknownFields = true, IsAllowedWhileDiverged = true };
 }

@@ -24,7 +24,8 @@ public static class VipsApi
         "Check whether a floating VIP can be removed, without removing it");
 
     public static readonly ApiOperation<VipMoveRequest, FloatingVip> Move = new("POST", "/v1/vips/{ref}/move", Access.Manage,
-        "Move a floating VIP to another node");
+        "Move a floating VIP to another node")
+    { IsAllowedWhileDiverged = true };
 
     public static readonly ApiOperation<NoBody, List<VipRisk>> Risks = new("GET", "/v1/vips/{ref}/risks", Access.Read,
         "List the single nodes whose loss would drop a floating VIP");
@@ -48,11 +49,11 @@ public static class VipsApi
 
     public static readonly ApiOperation<VipLeaseCommit, VipLeaseCommitted> CommitLease =
         new("PUT", "/v1/vip-leases/{set}", Access.OwnNode, "Internal: write a floating VIP's lease (compare-and-swap on its revision)")
-        { Quiet = true, AllowsUnknownFields = true };
+        { Quiet = true, AllowsUnknownFields = true, IsAllowedWhileDiverged = true };
 
     public static readonly ApiOperation<VipBid, NoBody> Bid = new("POST", "/v1/vip-leases/{set}/bids", Access.OwnNode,
         "Internal: ask the node that holds a floating VIP to release it")
-    { Success = HttpStatusCode.NoContent, AllowsUnknownFields = true };
+    { Success = HttpStatusCode.NoContent, AllowsUnknownFields = true, IsAllowedWhileDiverged = true };
 
     public static readonly ObjectOperations Objects = new(List, Show, Remove, CheckRemoval);
 }

@@ -37,6 +37,9 @@ def printed_repairs(node, status, gone):
         if part['ok'] or not command:
             continue
         words = tuple(shlex.split(command[1]))
+        if words[0] == 'converge':
+            # Of the two choices that `status` prints, the model expects the managers' state.
+            words = ('converge', '--keep')
         named = {word for word in words if re.fullmatch(r'node\d+', word)}
         if words[0] not in ('node', 'recover') or named <= set(map(node_name, gone)):
             role = re.search(r'overlaynet token show (worker|manager)', text)

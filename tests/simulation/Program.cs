@@ -40,7 +40,8 @@ internal static class Program
             case ("run", [var first, var count]):
                 return await RunAllAsync(Enumerable.Range(first, count));
             case ("soak", [var first, var minutes]):
-                return await RunAllAsync(Enumerable.Range(first, int.MaxValue - first).TakeWhile(_ => begun.Elapsed.TotalMinutes < minutes));
+                return await RunAllAsync(Enumerable.Range(first, int.MaxValue - first).TakeWhile(_ =>
+                    begun.Elapsed.TotalMinutes < minutes));
             case ("shrink", [var seed]):
                 return await ShrinkAsync(seed);
             case ("replay", [var seed, .. var steps]):

@@ -133,6 +133,7 @@ internal static class CommandLine
             RecoveryCommands.Backup(shell),
             RecoveryCommands.Restore(shell),
             RecoveryCommands.Recover(shell),
+            RecoveryCommands.Converge(shell),
             ClusterCommands.Create(shell),
             CompletionCommand.Create(),
             ConfigCommand.Create(shell),

@@ -9,6 +9,8 @@ namespace OverlayNet.Daemon.Http;
 /// <summary>Keeps a manager whose registry is outdated from misleading the agents of other nodes.</summary>
 internal static class AgentGeneration
 {
+    private const int MaxDigest = 64;
+
     public static void Announce(HttpContext context, ApiServices services)
     {
         if (services.Registry is { } registry)
@@ -22,6 +24,19 @@ internal static class AgentGeneration
             throw Refuse.Outdated();
     }
 
+    /// <exception cref="RegistryException">503: the request would change a registry that may yet give way to another.</exception>
+    public static void CheckChange(ApiRoute route, ApiCall call)
+    {
+        if (route.Method == "GET" || route.IsAllowedWhileDiverged || call.Services.Registry is not { } registry)
+            return;
+        var isConfiguration = route.Access is Access.Manage or Access.Anyone;
+        if (isConfiguration && registry.IsRolledBack)
+            throw Refuse.Outdated();
+        // A node with another history keeps the changes of its containers in its journal.
+        if (isConfiguration ? registry.HasDiverged() : call.Caller.NodeId is { } caller && registry.HasDiverged(caller))
+            throw Refuse.WhileDiverged();
+    }
+
     /// <summary>Takes note of a caller that lost its membership without being removed.</summary>
     /// <returns>The refusal to send, which tells such a caller how it gets back in.</returns>
     public static RegistryException HandleUnknownNode(HttpContext context, ApiServices services, RegistryException refusal)
@@ -32,7 +47,9 @@ internal static class AgentGeneration
         if (LostNode.Of(context, services.Registry!.Dc) is { } lost)
             services.NoticeLostNode?.Invoke(lost);
         // Joining a registry that may yet give way to a newer one would repair nothing.
-        return services.Registry.IsRolledBack ? Refuse.Outdated() : new RegistryException(refusal.Status, error);
+        return services.Registry.IsRolledBack ? Refuse.Outdated()
+            : services.Registry.HasDiverged() ? Refuse.WhileDiverged()
+            : new RegistryException(refusal.Status, error);
     }
 
     private static ErrorBody Explain(HttpContext context, ApiServices services, RegistryException refusal)
@@ -50,9 +67,19 @@ internal static class AgentGeneration
         };
     }
 
-    /// <summary>The names of the managers in a watching agent's copy of the registry.</summary>
-    public static string[] ManagersOf(HttpRequest request) =>
-        request.Headers[Protocol.ManagersHeader].ToString().Split(' ', StringSplitOptions.RemoveEmptyEntries);
+    /// <summary>What a watching agent says about its copy of the registry; null for other requests.</summary>
+    public static RegistryCopy? CopyOf(HttpRequest request)
+    {
+        if (!long.TryParse(request.Query["incarnation"], CultureInfo.InvariantCulture, out var incarnation))
+            return null;
+        string? Header(string name) => request.Headers[name] is [{ Length: > 0 and <= MaxDigest } value] ? value : null;
+        var hasRevision = long.TryParse(request.Query["from"], CultureInfo.InvariantCulture, out var revision);
+        var history = hasRevision && revision >= 0 ? Header(Protocol.HistoryHeader) : null;
+        return new(new(incarnation, revision, history), Header(Protocol.ConfigurationHeader))
+        {
+            Managers = request.Headers[Protocol.ManagersHeader].ToString().Split(' ', StringSplitOptions.RemoveEmptyEntries),
+        };
+    }
 
     private static long? Of(HttpContext context) =>
         long.TryParse(context.Request.Headers[Protocol.GenerationHeader], CultureInfo.InvariantCulture, out var number) ? number : null;

@@ -50,5 +50,5 @@ internal sealed record ApiRoute : ApiOperation
 
     private static readonly string[] Untraced =
         ["/heartbeat", "/health", "/vip-leases", "/managers", "/assert", "/certificate", "/v1/init", "/join", "/leave", "/restore",
-            "/recover", "/backup", "/dns/flush", "/tokens", "/check", "/peering"];
+            "/recover", "/converge", "/backup", "/dns/flush", "/tokens", "/check", "/peering"];
 }

@@ -126,6 +126,7 @@ internal static partial class RequestHandler
             await (services.PassToPeer?.Invoke(call, dc) ?? (services.Starting is null ? route.Handle(call) : throw call.NotManager()));
             return;
         }
+        AgentGeneration.CheckChange(route, call);
         if (caller.Peer is not null && route is { Method: not "GET", Access: not Access.Peer } && services.AdmitPeerChange is { } admit)
             await admit(caller.Peer, call.Aborted);
         await MarkReadAsync(context, route, services);

@@ -20,8 +20,10 @@ internal static class ManagerDutyRoutes
             if (call.Caller.NodeId != request.NodeId)
                 throw Refuse.Forbidden(call.By, "a manager can request etcd membership only for itself",
                     "send the request from the manager that is joining");
-            await EtcdCompatibility.RequireAsync(
-                call.Part.Store, Resolve.Node(call.Current, request.NodeId).Name, request.EtcdVersion, call.Aborted);
+            var node = Resolve.Node(call.Current, request.NodeId);
+            await EtcdCompatibility.RequireAsync(call.Part.Store, node.Name, request.EtcdVersion, call.Aborted);
+            call.Part.Store.ThrowIfWithoutPlace(request);
+            await call.Part.Rollback.AdmitAsync(call.Registry, node, request, call.Aborted);
             return await call.Part.Store.AddMemberAsync(request, call.Aborted);
         }),
         TokensApi.Role.Answer(

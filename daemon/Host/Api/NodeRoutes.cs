@@ -48,6 +48,11 @@ internal static class NodeRoutes
             return daemon.RestoreAsync(request, call.Aborted);
         }),
         DaemonApi.Recover.Answer((call, request) => daemon.RequireManager().Recovery.RecoverAsync(request, call.Aborted)),
+        DaemonApi.Converge.Answer((call, request) =>
+        {
+            call.Audit.Detail = $"{(request.DryRun ? "dry run of " : "")}{(request.Keep ? "keep" : $"take {request.Take}")}";
+            return daemon.RequireManager().Convergence.RunAsync(request, call.By, call.Aborted);
+        }),
         DaemonApi.Attach.Answer((call, request) => daemon.Services.Runtimes.Attachments.AttachAsync(
                 request, call.Aborted, call.Context.Features.Get<LocalCallerFeature>()?.Pid))
             .After(_ => daemon.RequireMember()),
@@ -66,9 +71,7 @@ internal static class NodeRoutes
             .After(_ => daemon.RequireMember()),
         PeeringApi.List.Answer(_ => daemon.Services.Peers.Reports()),
         DaemonApi.CachedState.Handle(call => CachedStateStream.AnswerAsync(call, daemon)),
-        DaemonApi.Downgrade.Answer(async call => NewCapabilities.Obstacles(NewCapabilities.All,
-                daemon.Known ?? throw Refuse.Unavailable("this node has not yet received the cluster state"),
-                await ReadableTokensAsync(daemon, call.Aborted)))
+        DaemonApi.Downgrade.Answer(call => CheckDowngradeAsync(daemon, call.Aborted))
             .After(_ => daemon.RequireMember()),
         EndpointsApi.Connections.Answer(call =>
         {
@@ -88,16 +91,19 @@ internal static class NodeRoutes
         DnsApi.Flush.Accept((call, _) => daemon.Services.Dns.Flush(call.Query("domain"))),
     ];
 
-    /// <summary>None on a worker or without a quorum, where the rest of the downgrade check still works.</summary>
-    private static async Task<TokenInfo[]> ReadableTokensAsync(INodeControl daemon, CancellationToken cancellation)
+    private static async Task<DowngradeReport> CheckDowngradeAsync(INodeControl daemon, CancellationToken cancellation)
     {
+        var known = daemon.Known ?? throw Refuse.Unavailable("this node has not yet received the cluster state");
+        (IEnumerable<string> Diverged, TokenInfo[] Tokens) found = ([], []);
         try
         {
-            return daemon.RequireManager().Services?.Secrets is { } secrets ? [.. await secrets.ListTokensAsync(cancellation)] : [];
+            if (daemon.RequireManager().Services is { OwnRegistry: { } registry, Secrets: { } secrets })
+                found = (registry.Divergence.Reports.Select(report => report.Node), [.. await secrets.ListTokensAsync(cancellation)]);
         }
         catch (RegistryException)
         {
-            return [];
+            // Only a manager with a quorum knows those.
         }
+        return NewCapabilities.Obstacles([.. NewCapabilities.All, NewCapabilities.Divergence(found.Diverged)], known, found.Tokens);
     }
 }

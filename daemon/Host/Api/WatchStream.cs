@@ -18,7 +18,7 @@ internal static class WatchStream
     public static async Task AnswerAsync(ApiCall call)
     {
         var (from, context) = (call.Number("from"), call.Context);
-        await RefuseDivergedAsync(call, from);
+        await RefuseDivergedAsync(call);
         var incarnation = call.Number("incarnation") ?? call.Current.Incarnation;
         // An open watch must not hold up the daemon's stop.
         using var ends = call.BeginStream();
@@ -76,23 +76,11 @@ internal static class WatchStream
         return answer with { Stale = call.Registry.IsStale ? true : null, SummaryBehind = call.Registry.SummaryLag.IsTooLong };
     }
 
-    /// <summary>An agent that has changes which the registry lost keeps its state until the registry asks for reports.</summary>
-    private static async Task RefuseDivergedAsync(ApiCall call, long? from)
-    {
-        var headers = call.Context.Request.Headers;
-        if (call.Caller.NodeId is not { } nodeId || call.Manager.Part is not { } manager
-            || headers.Upgrade != Protocol.WatchWithHeartbeats || call.Number("incarnation") is not { } incarnation)
-            return;
-        var history = from >= 0 && headers[Protocol.HistoryHeader] is [{ Length: > 0 } name] ? name : null;
-        var (copy, before) = (new RegistryPosition(incarnation, from ?? 0, history), call.Registry.Current.Incarnation);
-        if (call.Registry.History.IsDeadEnd(nodeId, copy))
-            return;
-        if (await call.Registry.History.HasLostAsync(copy, call.Aborted))
-            manager.Rollback.Notice(before, nodeId, copy, AgentGeneration.ManagersOf(call.Context.Request));
-        else if (incarnation <= call.Registry.Current.Incarnation && !call.Registry.History.Contradicts(copy))
-            return;
-        throw Refuse.Outdated();
-    }
+    private static Task RefuseDivergedAsync(ApiCall call) =>
+        call.Current.Nodes.GetValueOrDefault(call.Caller.NodeId ?? "") is { } node && call.Manager.Part is { } manager
+        && call.Context.Request.Headers.Upgrade == Protocol.WatchWithHeartbeats && AgentGeneration.CopyOf(call.Context.Request) is { } copy
+            ? manager.Rollback.AdmitAsync(call.Registry, node, copy, call.Aborted)
+            : Task.CompletedTask;
 
     private static async Task SendAsync(IAsyncEnumerable<ReadOnlyMemory<byte>> pieces, Stream stream, SemaphoreSlim writing,
         CancellationToken cancel)

@@ -34,7 +34,7 @@ internal sealed class RecoveryFindings(
         // Joining again comes first, and usually repairs the store as well.
         var joinsAgain = (lockout is not null && (HasOtherManager || manager?.Store.HasData == true))
             || heartbeat.IsNodeRemoved || session is { IsCopy: true };
-        return [.. new[] { lockout ?? Expiry(), manager is null ? null : Departing() ?? Store(manager, joinsAgain), Report() }
+        return [.. new[] { lockout ?? Expiry(), manager is null ? null : Departing() ?? Store(manager, joinsAgain), Report(), Diverged() }
             .OfType<Finding>(), .. manager is null || joinsAgain ? [] : OfCluster(manager), .. Conflicts().Distinct()];
     }
 
@@ -88,6 +88,10 @@ internal sealed class RecoveryFindings(
         $"this node gets no updates, because the managers reject the report of its containers: {reason}",
         null, "upgrade the managers to this node's release; if they run it, stop the containers with the largest labels on this node");
 
+    /// <summary>A manager that lists the divergence has more to say about it.</summary>
+    private Finding? Diverged() => local.Follower.Divergence is not { } refusal || manager?.Registry?.HasDiverged() == true ? null
+        : DoctorChecks.RecoveryDiverged.Found(Name, refusal.Message, null, refusal.Remedy ?? "");
+
     private Finding? Departing() =>
         Known.Nodes.IsEmpty || Known.Nodes.GetValueOrDefault(identity.Membership.NodeId)?.Role == NodeRole.Manager
         || manager is not { Store.HasFiles: true, StoreProblem: null } ? null
@@ -103,6 +107,7 @@ internal sealed class RecoveryFindings(
         var disk = StateDisk.Problem(state);
         return DoctorChecks.StoreUnavailable.Found(Name, $"this manager has no working store: {disk ?? problem}",
             null, disk is not null ? StateDisk.Remedy(state)
+            : own.Store.DivergedData is not null ? "choose there"
             : joinsAgain ? "repair this node's certificate or membership first"
             : !own.Store.IsExternal && !own.Store.Process.HasAddress ? WithoutAddress(own)
             : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot, " +
@@ -141,7 +146,7 @@ internal sealed class RecoveryFindings(
             return $"manager {chosen} has the newest data, and 'overlaynet status' there names the repair";
         string[] running = [Name, .. expired, .. views.Select(view => view.Node)];
         var missing = string.Join(' ', Known.Managers.Select(node => node.Name).Except(running));
-        var command = best is null ? $"restore --force {backup?.File.FullName ?? "BACKUP"}"
+        var command = best is null ? $"restore --force --keep-newer {backup?.File.FullName ?? "BACKUP"}"
             : missing.Length > 0 ? $"recover --destroyed {missing}" : "recover";
         var withData = views.Count(view => view.HasData) + (own.Store.HasData ? 1 : 0);
         return (missing.Length > 0 ? RecoveryAdvice.CheckFirst(missing)
@@ -173,6 +178,13 @@ internal sealed class RecoveryFindings(
                     $"node {name} has another CA; it or this manager went back to before a CA rotation",
                     null, "if this manager did, start no containers and restore a backup from after the rotation; " +
                     $"without one, or if the node did, see 'overlaynet status' on {name}");
+        }
+        // Nodes can neither report nor join until the operator has chosen.
+        if (own.Copies.Histories(registry).Select(DivergenceFindings.Of).ToList() is [_, ..] choices)
+        {
+            foreach (var choice in choices)
+                yield return choice;
+            yield break;
         }
         if (registry.Nodes.WaitingFor is [_, ..] waiting)
             yield return Waiting(registry, waiting);

@@ -289,7 +289,8 @@ internal sealed partial class Member : IAsyncDisposable
             _identity.Current.Membership.HostAddress, _options.ApiPort,
             listen => new HandshakeQueue(_time).UseHttps(listen, ClusterTls.CreateServer(_identity, RefusedCertificate))));
         map(_remote);
-        ManagersViewRoute.For(Local, Manager, _directory).Map(_remote, () => new ApiServices(null));
+        foreach (var route in DiscoveryRoutes.For(Local, Manager, _directory))
+            route.Map(_remote, () => new ApiServices(null));
         RemoteDiagnosisRoutes.Map(_remote, () => Services with { Starting = null }, Local, _captures, _paths, _host, _probes);
         TrafficRoutes.Map(_remote, () => Services with { Starting = null }, Local, Agent.Plane);
         NodeToNodeApi.Backends.Answer(_ => Agent.Probes.OwnBackends()).Map(_remote, () => Services with { Starting = null });

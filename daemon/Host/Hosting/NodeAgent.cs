@@ -98,7 +98,8 @@ internal sealed class NodeAgent : IAsyncDisposable
 
         Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, () => Composer!.Compose(), time, loggers.CreateLogger<Heartbeat>());
         var contact = new ManagerContact(
-            () => Heartbeat.Acknowledged, () => Heartbeat.Trouble is not null, options.HeartbeatInterval, time);
+            () => Heartbeat.Acknowledged, () => Heartbeat.Trouble is not null, options.HeartbeatInterval, time)
+        { IsDiverged = () => follower.Divergence is not null };
         var tunnels = new TunnelReadiness(() => TunnelDevices.Read(ObjectNames.TunnelNetns(id)).Values.SelectMany(device => device.Peers),
             new TunnelEcho(ObjectNames.TunnelNetns(id), time).AnsweringAsync, time);
         var remotes = new RemoteReadiness(registry, follower, contact, tunnels, loggers.CreateLogger<RemoteReadiness>());

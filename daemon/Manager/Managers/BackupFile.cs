@@ -42,7 +42,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
     /// <summary>Writes a file as a whole: there is either all of it or none.</summary>
     public void Save(string path) => WholeFile.Replace(path, Write);
 
-    private void Write(FileStream file)
+    internal void Write(Stream file)
     {
         using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         void Line(byte[] json, bool counted = true)
@@ -108,6 +108,9 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
         Revision = Header.Revision,
     };
 
+    /// <summary>Has no timelines if the backup is from an earlier release, or made from a node's copy.</summary>
+    internal HistorySummary History => Header.History ?? new(Header.Incarnation, Header.Revision, new Dictionary<string, long>());
+
     internal AuthorityRecord Authority => AuthorityRecord.Parse(Content.First(put => put.Key == Keys.CertificateAuthority).Value);
 
     internal TokensRecord Tokens =>
@@ -122,6 +125,19 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
             History = HistorySummary.Of(identity, all),
         },
         [.. all.Items.Select(i => new Put(i.Key, i.Value))]);
+
+    /// <inheritdoc cref="Try" path="/exception"/>
+    internal RegistryCopy Describe() => DivergenceRegistry.Describe(Try(), Content) with
+    {
+        Position = Header.History?.End ?? new(Header.Incarnation, Header.Revision),
+    };
+
+    /// <summary>The record that an incarnation is made from this content.</summary>
+    internal IncarnationStart StartOf(long incarnation)
+    {
+        var own = Describe();
+        return new(incarnation, History, own.Configuration, own.Secrets);
+    }
 
     /// <summary>Puts the content together as a store would, in memory alone: a trial leaves no copy of the CA's key on the disk.</summary>
     /// <returns>The registry that a restore would give.</returns>

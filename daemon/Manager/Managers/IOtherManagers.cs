@@ -8,6 +8,9 @@ internal interface IOtherManagers
     /// <summary>The API addresses of the managers, as far as this node knows them.</summary>
     IEnumerable<Uri> Addresses { get; }
 
+    /// <summary>Another manager serves this registry, or a newer one, with a majority.</summary>
+    bool Serve { get; }
+
     /// <summary>The latest generation that a manager serves from another store than this manager's; 0: none is known.</summary>
     long NewestElsewhere { get; }
 

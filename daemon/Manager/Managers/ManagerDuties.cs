@@ -22,7 +22,7 @@ internal sealed class ManagerDuties(DaemonOptions options, string nodeId, IDataN
             async (other, stop) => other.Id == nodeId || await HostProber.AnswersAsync(other.Address, other.ApiPort, stop), time);
         var health = new HealthController(registry, hosts, events, time, loggers);
         health.Start();
-        var hold = new OfferHold(registry, () => registry.IsRolledBack, time);
+        var hold = new OfferHold(registry, () => registry.IsRolledBack || registry.HasDiverged(), time);
         var federation = new PeerFollower(registry, services.Secrets!, hold, nodeId, time);
         loops.Start(new BackendNames(registry, nodeId, node.ResolveAsync, events.Logger, time).Loop,
             new SummaryWriter(registry, nodeId, options.HeartbeatInterval, time).Loop, federation.Loop);

@@ -50,6 +50,7 @@ internal sealed class ManagerPart : IAsyncDisposable
         Health = new HealthSharing(() => Known, NodeId, _http, time, _loops.Stopping);
         Propagation = new Propagation(() => Peers.ExchangeSoon(_loops.Stopping), time);
         Rollback = new RollbackRepair(Store, Peers, Others, time);
+        Copies = new DivergedCopies(NodeId, node, host.Transport, time);
         Recovery = new RegistryRecovery(this, options, identity, node, directory, host);
         Backups = new BackupSchedule(
             options, clusterId, cancel => Recovery.BackupAsync(null, cancel), time, host.Loggers.CreateLogger<ManagerPart>());
@@ -66,6 +67,8 @@ internal sealed class ManagerPart : IAsyncDisposable
 
     public RegistryRecovery Recovery { get; }
 
+    public Convergence Convergence => new(this, _identity.Current.Membership, _time);
+
     public EventLog Events => _events;
 
     /// <summary>The CAs that this node trusts.</summary>
@@ -79,6 +82,8 @@ internal sealed class ManagerPart : IAsyncDisposable
     public Propagation Propagation { get; }
 
     public RollbackRepair Rollback { get; }
+
+    public DivergedCopies Copies { get; }
 
     public BackupSchedule Backups { get; }
 
@@ -246,10 +251,11 @@ internal sealed class ManagerPart : IAsyncDisposable
             Events = _events,
             NodeTimeout = _options.UnmanagedAfter,
             IsStoreShared = Store.IsExternal,
-            IsRolledBack = Rollback.IsPending,
+            IsRolledBack = incarnation => Rollback.IsPending(incarnation) || Store.DivergedData is not null,
             IsSuperseded = () => Others.IsSuperseded,
             IsRunningManager = id => id == NodeId || Peers.Reports.Any(report => report.NodeId == id),
         }, _loops.Stopping);
+        await TryAsync(async () => Store.AsOpened = await Registry.Divergence.DescribeAsync(_loops.Stopping));
         await TryAsync(() => BeginTimelineAsync(Registry));
         var secrets = new ClusterSecrets(store, _time, _options.CertificateLife);
         if (IsWorking)
@@ -265,10 +271,7 @@ internal sealed class ManagerPart : IAsyncDisposable
             Logger = logger,
         };
         Volatile.Write(ref _services, StartDuties(services, _loops));
-        _loops.Start(
-            new LostChanges(Store.Archive, new LostCopy(_options.State), _identity.Current.Membership, _time,
-                _host.Loggers.CreateLogger<ManagerPart>()).Watch(Registry),
-            Backups.Watch(() => _trust, () => Registry.Current.Incarnation));
+        _loops.Start(Copies.Watch(Registry), Backups.Watch(() => _trust, () => Registry.Current.Incarnation));
         _ready.TrySetResult();
     }
 
@@ -350,7 +353,7 @@ internal sealed class ManagerPart : IAsyncDisposable
         try
         {
             var trust = _trust = await secrets.TrustAsync(_loops.Stopping);
-            if (trust.Phase == AuthorityPhase.Stable
+            if (trust.Phase == AuthorityPhase.Stable || registry.HasDiverged()
                 || AuthorityRotation.WaitsFor(trust.Phase, trust.Hash, trust.Signer, registry.Heartbeats.NodeTrusts()).Count > 0)
                 return;
             await secrets.AdvanceAuthorityAsync(trust.Phase, _loops.Stopping);

@@ -43,6 +43,9 @@ internal sealed class ManagerStore : IAsyncDisposable
     // The last attempt to read the member's data from the disk, if it failed.
     private volatile FailedRead? _failedRead;
 
+    // What this manager offers to give up, from its first attempt to join until it runs its own store again.
+    private volatile Offer? _offer;
+
     public ManagerStore(DaemonOptions options, IdentityHolder identity, ManagerHost host, IOtherManagers others)
     {
         (_options, _identity, _host, _others) = (options, identity, host, others);
@@ -82,6 +85,12 @@ internal sealed class ManagerStore : IAsyncDisposable
 
     /// <inheritdoc cref="StoreFiles.Exist"/>
     public bool HasFiles => _files.Exist;
+
+    /// <summary>The store's content while the other managers refuse to replace it; otherwise null.</summary>
+    public BackupFile? DivergedData => _state.Phase == StorePhase.Diverged ? _offer?.Data : null;
+
+    /// <summary>The store when it was opened. While it has the same configuration, it has accepted nothing that counts.</summary>
+    public RegistryCopy? AsOpened { get; set; }
 
     /// <summary>What hinders, or empty.</summary>
     public string Trouble { get; private set; }
@@ -198,6 +207,15 @@ internal sealed class ManagerStore : IAsyncDisposable
         }
     }
 
+    /// <exception cref="RegistryException">This manager cannot add a member, because its own store is not the newest.</exception>
+    public void ThrowIfWithoutPlace(StoreJoinRequest request)
+    {
+        if (_state.Phase is StorePhase.Joining or StorePhase.Diverged
+            || Record is { Incarnation: 0 } || Switch is not { } store || _others.IsSuperseded
+            || Math.Max(request.Incarnation, _others.NewestElsewhere) > store.Identity.Incarnation)
+            throw Refuse.Unavailable("this manager cannot add an etcd member now, because it has to join the etcd cluster itself first");
+    }
+
     /// <inheritdoc cref="LocalMember.AskOthersAsync"/>
     public Task<MemberStanding> AskOthersAsync(StoreRecord record, CancellationToken cancel) =>
         _member.AskOthersAsync(record, _others.Addresses, cancel);
@@ -223,20 +241,20 @@ internal sealed class ManagerStore : IAsyncDisposable
     public async Task ReplaceAsync(NextRegistry next, CancellationToken cancel)
     {
         using var turn = await TakeOverAsync(cancel);
-        await _replacement.ReplaceAsync(next, cancel);
+        await (IsExternal ? StoreReplacement.RewriteAsync(Etcd!, next, cancel) : _replacement.ReplaceAsync(next, cancel));
         Step(new StoreInput.Replaced());
-        Trouble = "";
+        (Trouble, AsOpened) = ("", null);
         _opened.TrySetResult();
     }
 
     /// <inheritdoc cref="StoreReplacement.RaiseIncarnationAsync"/>
     /// <param name="from">Nothing is done unless the registry still has this incarnation.</param>
-    public async Task RaiseIncarnationAsync(long from, long to, IReadOnlyList<Put> records, CancellationToken cancel)
+    public async Task RaiseIncarnationAsync(long from, long to, Transaction change, CancellationToken cancel)
     {
         using (await TakeOverAsync(cancel))
         {
             if (Switch?.Identity.Incarnation == from)
-                await _replacement.RaiseIncarnationAsync(to, records, cancel);
+                await _replacement.RaiseIncarnationAsync(to, change, cancel);
         }
         await RefreshAsync(cancel);
     }
@@ -268,6 +286,8 @@ internal sealed class ManagerStore : IAsyncDisposable
     private StoreAction Step(StoreInput input)
     {
         (_state, var action) = StoreMachine.Step(_state, input);
+        if (action is StoreAction.Open or StoreAction.Maintain || _state.Phase == StorePhase.Serving)
+            _offer = null;
         return action;
     }
 
@@ -289,6 +309,7 @@ internal sealed class ManagerStore : IAsyncDisposable
             HasQuorum = Switch?.SinceConfirmed < MaxUnconfirmed,
             IsSuperseded = generation > 0 && _others.NewestElsewhere > generation,
             IsContradicted = plan.IsContradicted,
+            OthersServe = _others.Serve,
         };
     }
 
@@ -299,7 +320,7 @@ internal sealed class ManagerStore : IAsyncDisposable
         // New data would not help on a disk that takes no writes.
         StoreAction.AskOthers => new StoreInput.Asked(
             StateDisk.Problem(_options.State) is null ? (await AskOthersAsync(Record!, cancel)).Standing : Standing.Unknown),
-        _ => await JoinAsync(cancel),
+        _ => await JoinAsync(onlyIfContradicted: action == StoreAction.JoinIfContradicted, cancel),
     };
 
     private async Task<StoreInput> OpenAsync(CancellationToken cancel)
@@ -344,29 +365,62 @@ internal sealed class ManagerStore : IAsyncDisposable
         return status.Leader == 0 ? new StoreInput.Failed() : new StoreInput.Working();
     }
 
-    private async Task<StoreInput> JoinAsync(CancellationToken cancel)
+    private async Task<StoreInput> JoinAsync(bool onlyIfContradicted, CancellationToken cancel)
     {
         var version = await Process.RequireAsync();
         await _member.StopAsync();
-        var answer = await _others.JoinAsync(new StoreJoinRequest
-        {
-            NodeId = Place.Name,
-            PeerUrl = Place.PeerUrl,
-            ClientUrl = Place.ClientUrl,
-            Incarnation = _others.NewestElsewhere,
-            EtcdVersion = version?.ToString(),
-        }, cancel);
         // A member that has never served has nothing but a partial copy of the others' data.
-        if (Record is not { Incarnation: 0 } && HasFiles)
+        var hasServed = Record is not { Incarnation: 0 } && HasFiles;
+        var offer = _offer ??= hasServed ? await TryReadOfferAsync(cancel) : null;
+        StoreJoinResponse answer;
+        try
+        {
+            answer = await _others.JoinAsync(new StoreJoinRequest
+            {
+                NodeId = Place.Name,
+                PeerUrl = Place.PeerUrl,
+                ClientUrl = Place.ClientUrl,
+                Incarnation = _others.NewestElsewhere,
+                EtcdVersion = version?.ToString(),
+                Data = offer?.Description,
+                OnlyIfContradicted = onlyIfContradicted,
+            }, cancel);
+        }
+        catch (RegistryException e) when (e.Error.Code == ErrorCodes.Diverged || _state.Phase == StorePhase.Diverged)
+        {
+            if (e.Error.Code != ErrorCodes.Diverged)
+                return new StoreInput.NotJoined();
+            Trouble = $"its own has changes that the other managers lack, and is kept; {e.Error.Remedy}";
+            return new StoreInput.Diverged();
+        }
+        if (hasServed)
         {
             StoreLog.Rebuilding(_logger);
-            if (!await Archive.TrySaveAsync("rebuild", () => ReadOwnAsync(cancel)))
+            // SQLite has stayed open since the offer was read.
+            var data = Record is null ? null : offer?.Data;
+            if (!await Archive.TrySaveAsync("rebuild", async () => data ?? await ReadOwnAsync(cancel)))
                 Archive.KeepFiles(_files.Patterns);
         }
+        (_offer, AsOpened) = (null, null);
         _files.Commit(StoreRecord.NewMember(answer));
         _member.RemoveData(except: Record);
         _files.RemoveDatabase();
         return new StoreInput.Joined();
+    }
+
+    /// <returns>Null: the data is missing or damaged.</returns>
+    private async Task<Offer?> TryReadOfferAsync(CancellationToken cancel)
+    {
+        try
+        {
+            var data = await ReadOwnAsync(cancel);
+            var description = data.Describe();
+            return new(data, AsOpened?.Digest == description.Digest ? AsOpened : description);
+        }
+        catch (Exception e) when (e is RegistryStoreException or InvalidDataException or System.Text.Json.JsonException)
+        {
+            return null;
+        }
     }
 
     private void NoteDamage(string damage)
@@ -388,13 +442,6 @@ internal sealed class ManagerStore : IAsyncDisposable
             StoreLog.PutOff(_logger, "supervision", reason);
         if (Switch is null || !Process.IsRunning)
             Trouble = reason;
-    }
-
-    private void ThrowIfWithoutPlace(StoreJoinRequest request)
-    {
-        if (_state.Phase == StorePhase.Joining || Record is { Incarnation: 0 } || Switch is not { } store || _others.IsSuperseded
-            || Math.Max(request.Incarnation, _others.NewestElsewhere) > store.Identity.Incarnation)
-            throw Refuse.Unavailable("this manager cannot add an etcd member now, because it has to join the etcd cluster itself first");
     }
 
     /// <summary>Connects to the external etcd, or to this manager's running member.</summary>
@@ -483,6 +530,8 @@ internal sealed class ManagerStore : IAsyncDisposable
         await turn;
         return new Turn(_gate);
     }
+
+    private sealed record Offer(BackupFile Data, RegistryCopy Description);
 
     private sealed record FailedRead(string DataDirectory, string Reason, long At);
 

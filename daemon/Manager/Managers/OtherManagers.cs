@@ -23,7 +23,6 @@ internal sealed class OtherManagers(string clusterId, ManagerPeers peers, Manage
         .Concat(directory.Views.Where(view => view.Serving)
             .Select(view => new ServingStore(view.Node, view.Position.Incarnation, view.StoreToken)));
 
-    /// <summary>Another manager serves this registry, or a newer one, with a majority.</summary>
     public bool Serve => MajorityGeneration() is not null || Serving.Any(other => other.Incarnation >= (Own.Record?.Incarnation ?? 0));
 
     public long NewestElsewhere => Serving.Where(IsElsewhere).Select(other => other.Incarnation).DefaultIfEmpty().Max();
@@ -49,7 +48,8 @@ internal sealed class OtherManagers(string clusterId, ManagerPeers peers, Manage
     }
 
     /// <summary>Whether the daemon of another manager answers requests from an etcd with a majority.</summary>
-    public bool IsServing(string nodeId) => peers.Reports.Any(report => report.NodeId == nodeId && IsServing(report) && report.Revision > 0);
+    public bool IsServing(string nodeId) =>
+        peers.Reports.Any(report => report.NodeId == nodeId && IsServing(report) && report.Revision > 0);
 
     public Task<StoreJoinResponse> JoinAsync(StoreJoinRequest request, CancellationToken cancel) =>
         node.JoinStoreAsync(request, http, MajorityGeneration, cancel);

@@ -100,16 +100,18 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         var recovered = backup.Try();
         var recovery = RecoveryRecord.Of(recovered, recovered.Position, backup.Header.History);
         recovery = recovery with { Waiting = [.. recovery.Waiting.Except(lost)], Destroyed = [.. recovery.Waiting.Intersect(lost)] };
-        var content = StoreReplacement.With(backup.Content.Where(put => put.Key != Keys.RolledBack), recovery.ToPut());
-        var next = new StoreIdentity(backup.Header.ClusterId,
-            StoreIdentity.Next(Math.Max(backup.Header.Incarnation, snapshot.Incarnation), host.Time.GetUtcNow()));
+        var next = NextAfter(backup.Header.Incarnation, snapshot.Incarnation);
+        var content = StoreReplacement.With(backup.Content.Where(put => put.Key != Keys.RolledBack),
+            recovery.ToPut(), backup.ToState().Lineage.Then(backup.StartOf(next.Incarnation)).ToPut());
+        Step("changes that only the other managers had are lost, revocations included");
         return await ReplaceRegistryAsync(next, content, kept, steps, Step, cancel);
     }
 
     private async Task<StepsReport> RecoverRolledBackAsync(
         ClusterRegistry registry, IReadOnlyList<string> missing, RecoverRequest request, CancellationToken cancel)
     {
-        if (directory.Views.FirstOrDefault(view => view.HasData && missing.Contains(view.Node)) is { } living)
+        if (ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel)).FirstOrDefault(view => view.HasData && missing.Contains(view.Node))
+            is { } living)
             throw Refuse.Conflict("not-destroyed", "destroyed", living.Node, "this manager is reachable, and has newer cluster state",
                 "see 'overlaynet status' on that manager");
         if (!missing.ToHashSet().SetEquals(request.Destroyed))
@@ -184,20 +186,31 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             Address = membership.Address,
             ApiPort = options.ApiPort,
         };
-        var plan = new RestorePlan(backup, present, stored, self, host.Time.GetUtcNow());
-        var preview = backup.Preview(request.File, plan.Changes);
+        List<string> changes = [];
+        var source = backup;
+        if (request.KeepNewer && present.Position.IsAfter(restored.Position))
+        {
+            source = CachedCopy.ToBackup(present, backup, membership.NodeName, host.Time.GetUtcNow(), changes);
+            changes.Add("this node's copy is newer than the backup, so networks, services, floating VIPs and members stay as they are");
+        }
+        var plan = new RestorePlan(source, present, stored, self, host.Time.GetUtcNow());
+        var preview = backup.Preview(request.File, [.. changes, .. plan.Changes]);
         if (request.DryRun)
             return preview;
         Step(preview.Steps[0]);
         var kept = stored is null ? null : Keep("restore", stored);
         Step(kept is null ? $"could not back up the current cluster state before the restore, so its files are kept: {unreadable}"
             : $"saved a backup of the current cluster state to {kept}");
-        var elsewhere = Math.Max(manager.Others.NewestElsewhere, manager.Others.NewerSeen?.Incarnation ?? 0);
-        var known = new[] { restored.Incarnation, present.Incarnation, node.Committed.Incarnation, elsewhere }.Max();
-        var next = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(known, host.Time.GetUtcNow()));
+        var next = NextAfter(restored.Incarnation, present.Incarnation);
         await WaitForCertificateAsync(backup with { Content = plan.Content }, cancel);
-        return await ReplaceRegistryAsync(next, plan.Content, kept, steps, Step, cancel) with { Changes = plan.Changes };
+        var report = await ReplaceRegistryAsync(next, plan.ContentOf(next.Incarnation, request.KeepNewer), kept, steps, Step, cancel);
+        return report with { Changes = preview.Changes };
     }
+
+    /// <summary>The identity of a registry that supersedes these incarnations, and all others that this manager has heard of.</summary>
+    public StoreIdentity NextAfter(params long[] incarnations) => new(Self.ClusterId, StoreIdentity.Next(
+        Enumerable.Max([.. incarnations, node.Committed.Incarnation, manager.Others.NewestElsewhere, manager.Others.NewerSeen?.Incarnation ?? 0]),
+        host.Time.GetUtcNow()));
 
     /// <summary>A new etcd needs a valid certificate. Renewal, which keeps trying, gets the CA key from what is being restored.</summary>
     private async Task WaitForCertificateAsync(BackupFile restored, CancellationToken cancel)
@@ -262,7 +275,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
     }
 
     /// <param name="kept">The file that has the present registry; it goes when nothing comes of it.</param>
-    private async Task<StepsReport> ReplaceRegistryAsync(
+    public async Task<StepsReport> ReplaceRegistryAsync(
         StoreIdentity next, IReadOnlyList<Put> content, string? kept, List<string> steps,
         Action<string> step, CancellationToken cancel)
     {
@@ -298,14 +311,14 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             throw Refuse.Conflict("not-destroyed", "destroyed", living.Name, "this manager is still reachable",
                 "leave the manager out of --destroyed, or shut it down permanently first");
         var voters = others.Count + 1;
-        if (Store.IsWorking || NewerManager.Serving(ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel)), Snapshot.Position) is not null)
-            throw Refuse.Conflict("majority-lives", "registry", null, "a majority of the managers is working",
-                "no recovery is needed; check the managers with 'overlaynet node ls --managers'");
+        if (Store.IsWorking)
+            throw NewerManager.MajorityLives();
         if ((reachable.Count + 1) * 2 > voters && !manager.IsStuck)
             throw Refuse.Conflict("majority-lives", "registry", null,
                 $"{reachable.Count + 1} of {voters} managers are reachable (this manager and " +
                     $"{string.Join(", ", reachable.Select(n => n.Name))}), which is a majority; they elect a leader automatically",
                 "wait a few seconds, then check with 'overlaynet node ls --managers'");
+        NewerManager.RefuseRecovery([.. ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel))], Snapshot.Position);
         var unsaid = others.Except(reachable).Where(n => !request.Destroyed.Contains(n.Name)).Select(n => n.Name).ToList();
         if (unsaid.Count > 0)
             throw Refuse.Conflict("say-destroyed", "destroyed", string.Join(", ", unsaid),
@@ -328,7 +341,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         return false;
     }
 
-    private async Task<BackupFile> ExportAsync(CancellationToken cancel, bool isPolled = false)
+    public async Task<BackupFile> ExportAsync(CancellationToken cancel, bool isPolled = false)
     {
         try
         {
@@ -342,7 +355,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
 
     /// <returns>The file that has it now.</returns>
     /// <exception cref="RegistryException">It cannot be written.</exception>
-    private string Keep(string occasion, BackupFile present)
+    public string Keep(string occasion, BackupFile present)
     {
         try
         {

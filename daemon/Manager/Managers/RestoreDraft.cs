@@ -11,11 +11,12 @@ internal sealed class RestoreDraft
 
     /// <param name="present">The registry as it is, or a node's cached copy; empty on a host that is not in the cluster.</param>
     /// <param name="stored">The store as it is; null: it cannot be read.</param>
-    public RestoreDraft(BackupFile backup, Snapshot present, BackupFile? stored, DateTimeOffset now)
+    /// <param name="isDiverged">The backup is a diverged copy, which counts as newer although it has an earlier incarnation.</param>
+    public RestoreDraft(BackupFile backup, Snapshot present, BackupFile? stored, DateTimeOffset now, bool isDiverged)
     {
         (_content, State, _now) = (backup.Content.ToDictionary(put => put.Key), backup.ToState(), now.ToUnixTimeMilliseconds());
         (Backup, Present, Stored) = (State.Snapshot, present, stored);
-        IsBackupNewer = Backup.Position.IsAfter(present.Position);
+        IsBackupNewer = isDiverged || Backup.Position.IsAfter(present.Position);
         IsFromEarlierRelease = backup.Header.Trust is null;
         var hasDiverged = backup.Header.History is { } history && stored?.Header.History?.Contradicts(history.End) == true;
         ContinuesBackup = !IsBackupNewer && !hasDiverged && (present.Incarnation == Backup.Incarnation || IsFromEarlierRelease);

@@ -13,13 +13,15 @@ namespace OverlayNet.Daemon.Managers;
 internal sealed class RestorePlan
 {
     private readonly RestoreDraft _restore;
+    private readonly BackupFile _replaced;
 
     /// <param name="present">The registry as it is, or a node's cached copy; empty on a host that is not in the cluster.</param>
     /// <param name="stored">The store as it is; null: it cannot be read.</param>
     /// <param name="self">The manager that restores.</param>
-    public RestorePlan(BackupFile backup, Snapshot present, BackupFile? stored, Node self, DateTimeOffset now)
+    /// <param name="isDiverged">The backup is a node's diverged copy.</param>
+    public RestorePlan(BackupFile backup, Snapshot present, BackupFile? stored, Node self, DateTimeOffset now, bool isDiverged = false)
     {
-        _restore = new RestoreDraft(backup, present, stored, now);
+        (_restore, _replaced) = (new RestoreDraft(backup, present, stored, now, isDiverged), stored ?? backup);
         var (saved, changes) = (_restore.Backup, _restore.Changes);
         if (!present.Nodes.IsEmpty && _restore.State.WasRemoved(self.Id))
             throw Refuse.Conflict("node-removed", "node", self.Name, "this node was removed from the cluster",
@@ -51,12 +53,22 @@ internal sealed class RestorePlan
         changes.AddRange(RestoreChanges.OfObjects(present, _restore.State.Snapshot));
         changes.AddRange(NodeAddressClashes.Of(_restore.State.Snapshot).Select(clash => clash.Message));
         var recovery = RecoveryRecord.Of(_restore.State.Snapshot, saved.Position, backup.Header.History);
-        _restore.Apply(new Transaction { Puts = [recovery.ToPut()], Deletes = [Keys.RolledBack] });
+        _restore.Apply(new Transaction { Puts = [recovery.ToPut()], Deletes = [Keys.RolledBack, .. _restore.State.Diverged.Keys] });
     }
 
     public IReadOnlyList<string> Changes => _restore.Changes;
 
     public IReadOnlyList<Put> Content => [.. _restore.Content];
+
+    /// <summary>The <see cref="Content"/>, with the record of what it replaces.</summary>
+    /// <param name="keepsNewer">Other nodes' newer copies are not discarded.</param>
+    public IReadOnlyList<Put> ContentOf(long incarnation, bool keepsNewer)
+    {
+        var replaced = _replaced.ToState();
+        var lineage = replaced.Lineage.Then(_replaced.StartOf(incarnation));
+        return StoreReplacement.With(_restore.Content,
+            (keepsNewer ? lineage : lineage.Chosen(incarnation, replaced.Diverged.Values)).ToPut());
+    }
 
     private void KeepSecrets(BackupFile backup, BackupFile? stored)
     {

@@ -7,7 +7,10 @@ using OverlayNet.Daemon.Registry.Store;
 
 namespace OverlayNet.Daemon.Managers;
 
-/// <summary>Treats a rollback of the registry as a restore, once a node has shown changes that the registry has lost.</summary>
+/// <summary>
+/// Decides whether a node may give up its copy for the registry. When a copy shows that the registry was rolled back, this begins a new
+/// generation with the same content, so that leases and revisions are unique again. It discards no configuration.
+/// </summary>
 internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, OtherManagers others, TimeProvider time)
 {
     // A node asks again every few seconds for as long as no manager has its changes.
@@ -16,22 +19,45 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
     // Longer than a report counts: the manager that made the newer generation may have agreed with this one a moment ago.
     private static readonly TimeSpan NewerGenerationDelay = ManagerPeers.Fresh + TimeSpan.FromSeconds(2);
 
-    private readonly ConcurrentDictionary<string, Evidence> _evidence = new();
+    private readonly ConcurrentDictionary<(string NodeId, bool IsStore), Evidence> _evidence = new();
     private readonly ConcurrentDictionary<string, (LostNode Node, long At)> _lost = new();
 
     /// <param name="Incarnation">Of this registry when the node asked.</param>
-    private sealed record Evidence(long Incarnation, RegistryPosition Copy, IReadOnlyList<string> Managers, long FirstAt, long LastAt);
+    /// <param name="Node">Null: the copy is a newer store, which another manager serves.</param>
+    private sealed record Evidence(long Incarnation, Node? Node, RegistryCopy Copy, long FirstAt, long LastAt);
 
     /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
     public bool IsPending(long incarnation) =>
         others.NewerSeen is not null || _evidence.Any(entry => IsCurrent(entry.Value, incarnation));
 
-    /// <param name="managers">The names of the managers in the node's copy.</param>
-    public void Notice(long incarnation, string nodeId, RegistryPosition copy, IReadOnlyList<string> managers)
+    /// <summary>Lets a node follow the registry, unless it would lose what it serves.</summary>
+    /// <exception cref="RegistryException">The node has to keep its copy for now.</exception>
+    public async Task AdmitAsync(ClusterRegistry registry, Node node, RegistryCopy copy, CancellationToken cancel)
     {
-        var now = time.GetTimestamp();
-        var first = _evidence.TryGetValue(nodeId, out var before) && IsCurrent(before, incarnation) ? before.FirstAt : now;
-        _evidence[nodeId] = new Evidence(incarnation, copy, managers, first, now);
+        if (registry.History.IsDeadEnd(node.Id, copy.Position))
+        {
+            // The copy is one of that manager's own store, and has the same fate.
+            if (node.Role == NodeRole.Manager && node.Id != store.Place.Name && !others.IsServing(node.Id))
+                throw Refuse.Unavailable("this manager's store has to join the others' first");
+        }
+        else if (await JudgeAsync(registry, node, copy, cancel) == CopyVerdict.Diverged)
+        {
+            // An earlier release would take any other refusal for a contact with the managers.
+            throw copy.Configuration is null ? Refuse.Outdated() : Refuse.Diverged(ManagerName(registry));
+        }
+    }
+
+    /// <summary>Lets a manager give up its own store for a place in this one, unless changes would be lost.</summary>
+    /// <exception cref="RegistryException">It has to keep its store.</exception>
+    public async Task AdmitAsync(ClusterRegistry registry, Node node, StoreJoinRequest request, CancellationToken cancel)
+    {
+        var verdict = request.Data is { IsStore: true } data ? await JudgeAsync(registry, node, data, cancel)
+            : await registry.Divergence.JudgeAsync(node, null, cancel);
+        if (verdict == CopyVerdict.Diverged)
+            throw Refuse.Diverged(ManagerName(registry));
+        if (verdict == CopyVerdict.Earlier && request.OnlyIfContradicted)
+            throw Refuse.Conflict("member-intact", "registry", null, "this manager's etcd data is intact, and only has to catch up",
+                "open the etcd ports between the managers");
     }
 
     public void Notice(LostNode caller) => _lost[caller.Node.Id] = (caller, time.GetTimestamp());
@@ -42,54 +68,96 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
         foreach (var (id, (caller, at)) in _lost)
         {
             var current = registry.Current;
-            if (time.GetElapsedTime(at) > EvidenceLife || current.Nodes.ContainsKey(id))
+            if (time.GetElapsedTime(at) > EvidenceLife || current.Nodes.GetValueOrDefault(id) is { Unadmitted: false })
                 _lost.TryRemove(id, out _);
-            else if (await registry.History.HasLostAsync(caller.Copy, cancel))
-                Notice(current.Incarnation, id, caller.Copy, caller.Managers);
-            else if (caller.Copy.Incarnation < current.Incarnation)
+            else if (await registry.History.HasLostAsync(caller.Copy.Position, cancel))
+                Notice(current.Incarnation, caller.Node, caller.Copy);
+            else if (caller.Copy.Position.Incarnation < current.Incarnation
+                && await registry.Divergence.JudgeAsync(caller.Node, caller.Copy, cancel) != CopyVerdict.Diverged)
                 await registry.Reports.WaitForLostAsync(caller.Node, cancel);
         }
     }
 
     /// <summary>Managers outside this store that may still have the lost changes. Their store must win, so the repair waits.</summary>
     public IReadOnlyList<string> WaitsFor(ClusterRegistry registry) => store.IsExternal ? [] :
-        [.. Current(registry).SelectMany(one => one.Managers.Where(name => !SharesStore(registry, name, one))).Distinct()];
+        [.. Current(registry).SelectMany(one => one.Copy.Managers.Where(name => !SharesStore(registry, name, one))).Distinct()];
 
     /// <param name="destroyed">Managers that the operator has declared lost.</param>
     /// <returns>Whether a new generation was begun.</returns>
     public async Task<bool> TryAsync(ClusterRegistry registry, IReadOnlyList<string> destroyed, CancellationToken cancel)
     {
-        var current = registry.Current.Incarnation;
-        if (Current(registry).MaxBy(one => one.Copy.Incarnation) is not { } evidence || others.NewestElsewhere > current
-            || (destroyed.Count == 0 && evidence.Copy.Incarnation > current && time.GetElapsedTime(evidence.FirstAt) < NewerGenerationDelay)
+        var (current, all) = (registry.Current.Incarnation, Current(registry).ToList());
+        if (all.MaxBy(one => one.Copy.Position.Incarnation) is not { Copy.Position: var newest } evidence
+            || others.NewestElsewhere > current
+            || (destroyed.Count == 0 && newest.Incarnation > current && time.GetElapsedTime(evidence.FirstAt) < NewerGenerationDelay)
             || WaitsFor(registry).Except(destroyed).Any())
             return false;
-        var next = StoreIdentity.Next(Math.Max(current, evidence.Copy.Incarnation), time.GetUtcNow());
-        var recovery = registry.History.RecoveryFrom(evidence.Copy);
-        await store.RaiseIncarnationAsync(current, next, [recovery.ToPut(), new Put(Keys.RolledBack, "1"u8.ToArray())], cancel);
+        var next = StoreIdentity.Next(Math.Max(current, newest.Incarnation), time.GetUtcNow());
+        var (recovery, own) = (registry.History.RecoveryFrom(newest), await registry.Divergence.DescribeAsync(cancel));
+        // A rollback that restarted no manager left no mark on the timelines.
+        var isVisible = newest.Incarnation != current || recovery.History!.Contradicts(newest);
+        var from = isVisible ? recovery.History! : recovery.History! with { Revision = recovery.Base!.Revision };
+        var lineage = registry.Replica.State.Lineage.Then(new(next, from, own.Configuration, own.Secrets));
+        // Further nodes are listed when they ask again. These few keep the configuration from being changed until then.
+        var reports = all.Where(one => one.Node is not null && lineage.Judge(one.Copy, own) == CopyVerdict.Diverged).Take(Draft.MaxChunk)
+            .Select(one => DivergenceReport.Of(one.Node!, one.Copy).ToPut());
+        await store.RaiseIncarnationAsync(current, next,
+            new Transaction { Puts = [recovery.ToPut(), lineage.ToPut(), new Put(Keys.RolledBack, "1"u8.ToArray()), .. reports] }, cancel);
         await registry.Reports.NoteAsync(store.Place.Name, RestoreConflicts.Of("registry",
-            "the cluster state was rolled back, for example with a disk snapshot; running containers were kept, but other changes " +
-            "since the snapshot are lost",
-            "make those changes again, above all removals of nodes and peers, and rotations of tokens, keys and the CA"), cancel);
+            "the cluster state was rolled back, for example with a disk snapshot; running containers were kept, but changes that " +
+            "only managers knew are lost",
+            "repeat the revocations and rotations of tokens and the CA that were made since the snapshot"), cancel);
         return true;
     }
 
     /// <summary>Restores on several managers within one second give separate stores one incarnation. The lowest token wins.</summary>
-    public Task BreakTieAsync(ClusterRegistry registry, CancellationToken cancel)
+    public async Task BreakTieAsync(ClusterRegistry registry, CancellationToken cancel)
     {
-        var (current, own, recovery) = (registry.Current, store.Record?.Token, registry.Replica.State.Recovery);
-        var rivals = others.Serving.Where(other => other.Incarnation >= current.Incarnation && other.Token is not null && other.Token != own)
+        var (current, token, recovery) = (registry.Current, store.Record?.Token, registry.Replica.State.Recovery);
+        var rivals = others.Serving.Where(other =>
+            other.Incarnation >= current.Incarnation && other.Token is not null && other.Token != token)
             .ToList();
-        return own is not null && rivals.Count > 0 && store.Record?.Incarnation == current.Incarnation
-            && rivals.TrueForAll(rival => rival.Incarnation == current.Incarnation && string.CompareOrdinal(own, rival.Token) < 0)
-                ? store.RaiseIncarnationAsync(current.Incarnation, StoreIdentity.Next(current.Incarnation, time.GetUtcNow()),
-                    [RecoveryRecord.Of(current, recovery.Base ?? current.Position, recovery.History).ToPut()], cancel)
-                : Task.CompletedTask;
+        if (token is null || rivals.Count == 0 || store.Record?.Incarnation != current.Incarnation
+            || !rivals.TrueForAll(rival => rival.Incarnation == current.Incarnation && string.CompareOrdinal(token, rival.Token) < 0))
+            return;
+        var (next, own) = (StoreIdentity.Next(current.Incarnation, time.GetUtcNow()), await registry.Divergence.DescribeAsync(cancel));
+        var lineage = registry.Replica.State.Lineage.Then(new(next, registry.History.Summary, own.Configuration, own.Secrets));
+        await store.RaiseIncarnationAsync(current.Incarnation, next, new Transaction
+        {
+            Puts = [RecoveryRecord.Of(current, recovery.Base ?? current.Position, recovery.History).ToPut(), lineage.ToPut()],
+        }, cancel);
     }
 
-    private IEnumerable<Evidence> Current(ClusterRegistry registry) =>
-        _evidence.Values.Where(one => IsCurrent(one, registry.Current.Incarnation))
-            .Concat(others.NewerSeen is { } newer ? [new(registry.Current.Incarnation, new(newer.Incarnation, 0), [newer.Manager], 0, 0)] : []);
+    /// <exception cref="RegistryException">503: the copy is ahead of the registry, or contradicts it.</exception>
+    private async Task<CopyVerdict> JudgeAsync(ClusterRegistry registry, Node node, RegistryCopy copy, CancellationToken cancel)
+    {
+        var before = registry.Current.Incarnation;
+        // A first manager's own store needs no new generation: it holds no lease that the registry has not seen.
+        if (registry.History.IsDeadEnd(node.Id, copy.Position))
+            return await registry.Divergence.JudgeAsync(node, copy, cancel);
+        if (await registry.History.HasLostAsync(copy.Position, cancel))
+            Notice(before, node, copy);
+        else if (copy.Position.Incarnation <= registry.Current.Incarnation && !registry.History.Contradicts(copy.Position))
+            return await registry.Divergence.JudgeAsync(node, copy, cancel);
+        throw Refuse.Outdated();
+    }
+
+    private string ManagerName(ClusterRegistry registry) => registry.Current.Nodes.GetValueOrDefault(store.Place.Name)?.Name ?? "a manager";
+
+    private void Notice(long incarnation, Node node, RegistryCopy copy)
+    {
+        var (now, key) = (time.GetTimestamp(), (node.Id, copy.IsStore));
+        var first = _evidence.TryGetValue(key, out var before) && IsCurrent(before, incarnation) ? before.FirstAt : now;
+        _evidence[key] = new Evidence(incarnation, node, copy, first, now);
+    }
+
+    private IEnumerable<Evidence> Current(ClusterRegistry registry)
+    {
+        var incarnation = registry.Current.Incarnation;
+        return _evidence.Values.Where(one => IsCurrent(one, incarnation)).Concat(others.NewerSeen is { } newer
+            ? [new(incarnation, null, new(new(newer.Incarnation, 0), null) { Managers = [newer.Manager] }, 0, 0)]
+            : []);
+    }
 
     private bool IsCurrent(Evidence evidence, long incarnation) =>
         evidence.Incarnation == incarnation && time.GetElapsedTime(evidence.LastAt) < EvidenceLife;
@@ -98,13 +166,15 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
     {
         if (registry.Current.Nodes.Values.FirstOrDefault(node => node.Name == name) is not { } node)
             return false;
-        if (node.Id == store.Place.Name)
+        // A manager that offers its store has stopped serving it.
+        if (node.Id == store.Place.Name
+            || (_evidence.TryGetValue((node.Id, true), out var offer) && IsCurrent(offer, evidence.Incarnation)))
             return true;
         // It was rolled back too, to before its promotion.
         if (node.Role == NodeRole.Worker)
-            return registry.Heartbeats.SinceHeard(node.Id) < ManagerPeers.Fresh && !_evidence.ContainsKey(node.Id);
+            return registry.Heartbeats.SinceHeard(node.Id) < ManagerPeers.Fresh && !_evidence.ContainsKey((node.Id, false));
         return store.Etcd?.Client.Members.Any(member => IPAddress.Parse(member.Host).Equals(node.Address)) == true
-            && (evidence.Copy.Incarnation == evidence.Incarnation
+            && (evidence.Copy.Position.Incarnation == evidence.Incarnation
                 || peers.Reports.Any(report => report.NodeId == node.Id && report.Incarnation == evidence.Incarnation));
     }
 }

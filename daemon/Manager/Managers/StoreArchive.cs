@@ -2,6 +2,7 @@ using System.Globalization;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
@@ -58,22 +59,22 @@ internal sealed partial class StoreArchive(string stateDirectory, TimeProvider t
             FileOps.Rename(entry, Path.Combine(target, Path.GetFileName(entry)));
     }
 
-    /// <returns>Null: there is none.</returns>
-    public FileInfo? NewestBackup(string occasion = "*") =>
-        new DirectoryInfo(BackupSchedule.FolderIn(stateDirectory)) is { Exists: true } folder
-            ? folder.GetFiles($"{BackupPrefix}{occasion}-*.backup").MaxBy(file => file.LastWriteTimeUtc)
-            : null;
-
-    /// <summary>Names the newest backup for a week, and kept files until they are deleted.</summary>
+    /// <summary>Names the newest backup and discarded copy for a week, and kept files until they are deleted.</summary>
     public IEnumerable<PartStatus> Parts()
     {
         List<string> notes = [];
-        if (NewestBackup() is { } backup && time.GetUtcNow() - backup.LastWriteTimeUtc < NoticeTime)
-            notes.Add($"this node's previous store is saved as {backup.FullName}");
+        var folder = new DirectoryInfo(BackupSchedule.FolderIn(stateDirectory));
+        if (Recent(folder.Exists ? folder.GetFiles($"{BackupPrefix}*.backup") : []) is { } backup)
+            notes.Add($"this node's previous store is saved as {backup}");
+        if (Recent(new DiscardedCopies(stateDirectory).All) is { } copy)
+            notes.Add($"this node's previous copy of the cluster state is saved as {copy}");
         if (Directory.Exists(FilesFolder) && Directory.GetDirectories(FilesFolder).Max(StringComparer.Ordinal) is { } files)
             notes.Add($"the files of a store without a backup are in {files}; they contain the CA key, so delete them when unneeded");
         return notes.Count == 0 ? [] : [new PartStatus { Name = "previous-store", Ok = true, Detail = string.Join("; ", notes) }];
     }
+
+    private string? Recent(IEnumerable<FileInfo> files) =>
+        files.Where(file => time.GetUtcNow() - file.LastWriteTimeUtc < NoticeTime).MaxBy(file => file.LastWriteTimeUtc)?.FullName;
 
     private static partial class Log
     {

@@ -30,6 +30,8 @@ internal sealed class StoreHandover(ManagerStore store, Func<Registry.Snapshot> 
     {
         if (!store.HasFiles)
             return StoreDisposal.Delete;
+        if (store.DivergedData is not null)
+            return StoreDisposal.BackUpAndDelete;
         if (store.Record is { } record)
         {
             var revision = known().Revision;

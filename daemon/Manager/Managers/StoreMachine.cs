@@ -14,6 +14,8 @@ internal static class StoreMachine
         StoreInput.Checked(var facts) => Check(CountCrashes(state, facts)),
         StoreInput.Asked(var standing) => Judge(state, standing),
         StoreInput.Joined => (new StoreState(), StoreAction.Open),
+        StoreInput.Diverged => (state with { Phase = StorePhase.Diverged }, StoreAction.Wait),
+        StoreInput.NotJoined when state.Phase == StorePhase.Diverged => (state, StoreAction.Wait),
         StoreInput.Working => (state with { Phase = StorePhase.Serving, Hangs = 0 }, StoreAction.Wait),
         StoreInput.Replaced => (new StoreState { Phase = StorePhase.Serving }, StoreAction.Wait),
         _ => (state with { Phase = StorePhase.Troubled }, StoreAction.Wait),
@@ -29,6 +31,8 @@ internal static class StoreMachine
     private static (StoreState, StoreAction) Check(StoreState state) => state.Facts switch
     {
         { Kind: StoreKind.External } facts => (state, facts.IsOpen ? StoreAction.Wait : StoreAction.Open),
+        { OthersServe: true } when state.Phase == StorePhase.Diverged => (state, StoreAction.Join),
+        _ when state.Phase == StorePhase.Diverged => Check(state with { Phase = StorePhase.Troubled }),
         { Kind: StoreKind.None } or { IsSuperseded: true } or { IsContradicted: true } => Join(state),
         { Kind: StoreKind.Embedded } => (state, StoreAction.Wait),
         _ when state.IsBroken || state.Phase == StorePhase.Troubled => (state, StoreAction.AskOthers),
@@ -41,9 +45,10 @@ internal static class StoreMachine
     {
         if (standing == Standing.Removed || (state.IsBroken && standing != Standing.Unknown))
             return Join(state);
-        // A member whose log contradicts the majority's can also hang at its start instead of crashing.
+        // A member whose log contradicts the majority's can hang at its start, but so does one behind a closed port.
         var hangs = standing == Standing.Member && state.Facts is { IsOpen: false, IsRunning: true, Generation: > 0 } ? state.Hangs + 1 : 0;
-        return hangs < MaxHangs ? Continue(state with { Hangs = hangs }) : Join(state with { Hangs = 0 });
+        return hangs < MaxHangs ? Continue(state with { Hangs = hangs })
+            : (state with { Phase = StorePhase.Joining, Hangs = 0 }, StoreAction.JoinIfContradicted);
     }
 
     private static (StoreState, StoreAction) Join(StoreState state) => (state with { Phase = StorePhase.Joining }, StoreAction.Join);

@@ -74,19 +74,36 @@ internal sealed class StoreReplacement(StoreFiles files, LocalMember member, Sto
         // etcd cannot listen on an address that is gone. SQLite needs none, and lets the manager move.
         files.Record is { } record && host.Etcd.HasAddress ? ReplaceClusterAsync(record, next, cancel) : ReplaceDatabaseAsync(next, cancel);
 
+    /// <summary>Replaces the content of an etcd that somebody else runs, in one transaction.</summary>
+    public static async Task RewriteAsync(EtcdStore etcd, NextRegistry next, CancellationToken cancel)
+    {
+        var present = (await etcd.RangeAsync("", cancel: cancel)).Items.ToDictionary(item => item.Key, item => item.Value);
+        var change = new Transaction
+        {
+            Puts = [.. next.Content.Where(put =>
+                !present.TryGetValue(put.Key, out var value) || !value.Span.SequenceEqual(put.Value.Span))],
+            Deletes = [.. present.Keys.Except(next.Content.Select(put => put.Key))],
+        };
+        if (change.Puts.Count + change.Deletes.Count >= etcd.MaxKeys)
+            throw new TooLargeException($"an external etcd takes at most {Names.Text(etcd.MaxKeys)} changed keys at once");
+        await etcd.RaiseIncarnationAsync(next.Identity.Incarnation, change, cancel);
+        next.Step($"changed {change.Puts.Count + change.Deletes.Count} keys in the external etcd");
+    }
+
     /// <summary>Gives the registry a new incarnation and keeps its content, including writes that are under way.</summary>
-    /// <param name="records">Written together with the new incarnation.</param>
-    public async Task RaiseIncarnationAsync(long incarnation, IReadOnlyList<Put> records, CancellationToken cancel)
+    /// <param name="change">Written together with the new incarnation.</param>
+    public async Task RaiseIncarnationAsync(long incarnation, Transaction change, CancellationToken cancel)
     {
         if (files.Database is not { } database)
         {
-            await files.Etcd!.RaiseIncarnationAsync(incarnation, records, cancel);
+            await files.Etcd!.RaiseIncarnationAsync(incarnation, change, cancel);
             return;
         }
         try
         {
             await database.SealAsync(true, cancel);
-            var content = With(Puts((await database.RangeAsync("", cancel: cancel)).Items), records);
+            var all = await database.RangeAsync("", cancel: cancel);
+            var content = With(Puts(all.Items).ExceptBy(change.Deletes, put => put.Key), change.Puts);
             await ReplaceDatabaseAsync(new(database.Identity with { Incarnation = incarnation }, content, true, _ => { }), cancel);
         }
         catch when (files.Database == database)

@@ -20,6 +20,9 @@ internal enum StorePhase
 
     /// <summary>It asks the other managers for a place in their store.</summary>
     Joining,
+
+    /// <summary>They have refused, because it has changes that they lack. It keeps asking until the operator has chosen.</summary>
+    Diverged,
 }
 
 internal enum StoreAction
@@ -37,6 +40,9 @@ internal enum StoreAction
 
     /// <summary>Become a new member of the other managers' store. The present data stays until they have agreed.</summary>
     Join,
+
+    /// <summary>The same, but only if they find that its data is no earlier state of theirs.</summary>
+    JoinIfContradicted,
 }
 
 /// <summary>What can be seen of a manager's store without asking anybody.</summary>
@@ -63,6 +69,9 @@ internal sealed record StoreFacts
 
     /// <inheritdoc cref="MemberDivergence"/>
     public bool IsContradicted { get; init; }
+
+    /// <summary>Other managers have a majority without this one.</summary>
+    public bool OthersServe { get; init; }
 }
 
 /// <summary>The whole state of the <see cref="StoreMachine"/>.</summary>
@@ -93,6 +102,12 @@ internal abstract record StoreInput
     public sealed record Asked(Standing Standing) : StoreInput;
 
     public sealed record Joined : StoreInput;
+
+    /// <summary>The others have refused a join, because this store has changes that they lack.</summary>
+    public sealed record Diverged : StoreInput;
+
+    /// <summary>They have not taken it in for another reason.</summary>
+    public sealed record NotJoined : StoreInput;
 
     public sealed record Working : StoreInput;
 

@@ -40,6 +40,8 @@ public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
 
     internal RegistryHistory History => new(_core);
 
+    internal DivergenceRegistry Divergence => new(_core);
+
     public NetworkRegistry Networks => new(_core);
 
     public ServiceRegistry Services => new(_core);
@@ -92,6 +94,9 @@ public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
         Replica.WaitForChangeAsync(afterRevision, cancel);
 
     public Task<bool> ConfirmAsync(CancellationToken cancel) => Replica.ConfirmAsync(cancel);
+
+    public bool HasDiverged(string? nodeId = null) =>
+        nodeId is null ? !Replica.State.Diverged.IsEmpty : Replica.State.Diverged.ContainsKey(Keys.Diverged(nodeId, isStore: false));
 
     public bool WasNodeRemoved(string nodeId) => Nodes.WasRemoved(nodeId);
 

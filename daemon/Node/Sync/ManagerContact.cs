@@ -15,13 +15,16 @@ internal sealed class ManagerContact(Func<long> acknowledged, Func<bool> isFaili
     private readonly long _started = time.GetTimestamp();
     private long _succeeded, _failed;
 
+    /// <summary>Whether the managers refuse this node's writes, although they answer its heartbeats.</summary>
+    public Func<bool> IsDiverged { get; init; } = () => false;
+
     /// <summary>No manager with a majority has answered lately, or since the last write failed.</summary>
     public bool IsAway
     {
         get
         {
             var last = Math.Max(acknowledged(), Volatile.Read(ref _succeeded));
-            return Volatile.Read(ref _failed) > last || (last == 0 && isFailing())
+            return IsDiverged() || Volatile.Read(ref _failed) > last || (last == 0 && isFailing())
                 || time.GetElapsedTime(Math.Max(last, _started)) > interval + WriteTimeout;
         }
     }

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
-using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 
@@ -82,8 +81,11 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, RemovedP
         var parts = Report(nodeId, known, next, File.Exists);
         var first = parts[0] with { RemovedPeers = removedPeers.BackIn(known, next) };
         var answer = (await client.SendAsync(AgentsApi.Assert.For(nodeId), first, cancellation)).Answer;
-        if (answer.LostInRollback && known.Nodes.GetValueOrDefault(nodeId)?.Role == NodeRole.Manager)
-            new LostCopy(events.StateDirectory).Remember(known.Position);
+        if (answer.Discarded && ClusterConfiguration.DigestOf(known) != ClusterConfiguration.DigestOf(next))
+        {
+            var path = new DiscardedCopies(events.StateDirectory).Save(known);
+            events.Append("registry", "discard", nodeId, $"saved this node's previous copy of the cluster state to {path}", next.Revision);
+        }
         foreach (var part in parts.Skip(1))
         {
             var more = (await client.SendAsync(AgentsApi.Assert.For(nodeId), part, cancellation)).Answer;

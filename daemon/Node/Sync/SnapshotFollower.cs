@@ -108,6 +108,11 @@ public sealed partial class SnapshotFollower(
     /// <summary>Why the managers rejected this node's last report after a restore; null: they did not.</summary>
     public string? ReportRejection { get; private set; }
 
+    /// <summary>
+    /// The managers' refusal of this node's copy, which has diverged from their registry; null: they have not refused it.
+    /// </summary>
+    public ErrorBody? Divergence { get; private set; }
+
     public async Task WaitForAsync(long revision, CancellationToken cancellation)
     {
         var incarnation = Committed.Incarnation;
@@ -173,6 +178,8 @@ public sealed partial class SnapshotFollower(
         catch (Exception e) when (e is RegistryException or IOException or HttpRequestException
             || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
         {
+            if (e is RegistryException { Error: { Code: ErrorCodes.Diverged } refusal })
+                Divergence = refusal;
             DaemonInstruments.StreamEvents.Add(1, DaemonInstruments.Tag("event", "lost"));
             Log.Lost(logger, Current.Revision, e.Reason());
         }
@@ -196,7 +203,7 @@ public sealed partial class SnapshotFollower(
         {
             watchdog.CancelAfter(Silence);
             Volatile.Write(ref _lastContact, time.GetTimestamp());
-            Stale = message.Stale == true;
+            (Stale, Divergence) = (message.Stale == true, null);
             var isIdle = message.Snapshot is null && message.Changes is null;
             if (isIdle && incomplete is null && message.Revision <= Committed.Revision)
             {

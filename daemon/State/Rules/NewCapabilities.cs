@@ -183,6 +183,13 @@ internal static class NewCapabilities
             "Node.conflicts", "Node.store", "Node.vipReports", "Node.roleSinceUnixMs", "Network.superseded", "Peer.labels",
             "Endpoint.keepsConnections", .. NewVipSetting.Harmless];
 
+    /// <summary>An earlier manager would discard the diverged copies. Their reports are not in the snapshot.</summary>
+    public static NewCapability Divergence(IEnumerable<string> nodes) =>
+        new("Diverged copies of the cluster state", "choose with 'overlaynet converge'")
+        {
+            UsedBy = _ => nodes.Distinct().Select(name => $"node {name}").Order(StringComparer.Ordinal),
+        };
+
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>
     public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot, params TokenInfo[] tokens) => new()
     {

@@ -12,6 +12,10 @@ public interface IServedRegistry
     /// <summary>Nodes know a later state of this generation.</summary>
     bool IsRolledBack { get; }
 
+    /// <summary>Whether a node's copy has diverged.</summary>
+    /// <param name="nodeId">Null: that of any node, or any manager's store.</param>
+    bool HasDiverged(string? nodeId = null);
+
     /// <summary>The last revision that this manager has seen, including those that only renew a lease.</summary>
     long SeenRevision { get; }
 

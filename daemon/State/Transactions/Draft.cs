@@ -41,7 +41,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     public IEnumerable<object> Objects => _objects.Values;
 
     /// <summary>Running containers may have addresses that seem to be free.</summary>
-    private bool MayLackAddresses => IsRolledBack || State.Waiting.Count > 0;
+    private bool MayLackAddresses => IsRolledBack || State.Waiting.Count > 0 || !State.Diverged.IsEmpty;
 
     /// <summary>The objects of a kind that it would delete.</summary>
     public IEnumerable<T> Deleted<T>(ObjectKind<T> kind) where T : class
@@ -366,6 +366,8 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     {
         if (IsRolledBack)
             return Refuse.Outdated();
+        if (!State.Diverged.IsEmpty)
+            return Refuse.WhileDiverged();
         var names = State.Waiting.Select(id => Snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id).Order(StringComparer.Ordinal).ToList();
         return new RegistryException(StatusCodes.Status503ServiceUnavailable, new ErrorBody
         {

@@ -21,8 +21,14 @@ internal static class Keys
     /// <summary>A <see cref="ConversionRecord"/>: the move from SQLite to etcd, which waits for no node.</summary>
     public const string Converted = "meta/converted";
 
-    /// <summary>Present from the repair of a rollback until a restore or recovery, which discards changes on purpose.</summary>
+    /// <summary>Present from a rollback or <c>converge --keep</c> until a restore or recovery, which compares peers itself.</summary>
     public const string RolledBack = "meta/rolled-back";
+
+    /// <summary>A <see cref="Registry.Lineage"/>.</summary>
+    public const string Lineage = "meta/lineage";
+
+    /// <summary>See <see cref="Diverged"/>.</summary>
+    public const string DivergedPrefix = "meta/diverged/";
 
     /// <summary>Followed by the id of a removed node. Kept for good, so that no restore or report brings the node back.</summary>
     public const string RemovedNodePrefix = "meta/removed-node/";
@@ -35,6 +41,7 @@ internal static class Keys
 
     /// <summary>Put by every traced change beside what it changes: the traceparent of the span that wrote it.</summary>
     public const string Trace = "trace";
+    public const string SecretPrefix = "secret/";
     public const string CertificateAuthority = "secret/ca";
     public const string Tokens = "secret/tokens";
 
@@ -58,6 +65,9 @@ internal static class Keys
 
     /// <param name="key">The object's key.</param>
     public static string Gone(string key) => $"{GonePrefix}{key}";
+
+    /// <summary>A <see cref="DivergenceReport"/>, about a node's copy or about its own store.</summary>
+    public static string Diverged(string nodeId, bool isStore) => $"{DivergedPrefix}{nodeId}{(isStore ? "/store" : "")}";
 
     public static string NetworkName(string name) => $"idx/network-name/{name}";
 

@@ -90,4 +90,6 @@ internal sealed record ConversionRecord(long Incarnation, HistorySummary From, s
 [JsonSerializable(typeof(AllocationRecord))]
 [JsonSerializable(typeof(RecoveryRecord))]
 [JsonSerializable(typeof(ConversionRecord))]
+[JsonSerializable(typeof(Lineage))]
+[JsonSerializable(typeof(DivergenceReport))]
 internal sealed partial class RegistryJson : JsonSerializerContext;

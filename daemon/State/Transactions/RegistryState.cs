@@ -1,7 +1,9 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry.Store;
 
@@ -20,6 +22,7 @@ internal sealed class RegistryState
     private readonly Dictionary<string, long> _gone = new(StringComparer.Ordinal);
     private readonly HashSet<string> _removedNames = new(StringComparer.Ordinal);
     private readonly Dictionary<string, AddressTable> _addresses = new(StringComparer.Ordinal);
+    private Lineage _lineage = new();
 
     public Snapshot Snapshot { get; private set; } = Snapshot.Empty;
 
@@ -36,6 +39,15 @@ internal sealed class RegistryState
 
     /// <inheritdoc cref="Keys.Converted"/>
     public ConversionRecord? Converted { get; private set; }
+
+    /// <summary>With the move to etcd among its starts.</summary>
+    public Lineage Lineage => Converted is { } moved && _lineage.Starts.All(start => start.Incarnation != moved.Incarnation)
+        ? _lineage.Then(new(moved.Incarnation, moved.From))
+        : _lineage;
+
+    /// <summary>By their keys. While there is one, the configuration cannot be changed.</summary>
+    public ImmutableDictionary<string, DivergenceReport> Diverged { get; private set; } = ImmutableDictionary<string,
+        DivergenceReport>.Empty;
 
     public int LastVni { get; private set; }
 
@@ -110,6 +122,7 @@ internal sealed class RegistryState
         (LastVni, UnavailableSubnets) = (0, 0);
         VipAddresses.Clear();
         (Recovery, Timelines, Converted) = (new(), new(identity.Incarnation, []), null);
+        (_lineage, Diverged) = (new(), Diverged.Clear());
         var objects = new List<RegistryChange>();
         Leases = LeaseTable.Empty with { Incarnation = identity.Incarnation, Revision = all.Revision };
         Cluster = new();
@@ -210,19 +223,29 @@ internal sealed class RegistryState
         }
         if (change.Key == Keys.LastVni && change.Value is not null)
             LastVni = int.Parse(change.Value.Value.Span, CultureInfo.InvariantCulture);
-        if (change.Key == Keys.Cluster && change.Value is not null)
-            Cluster = JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.ClusterRecord)!;
-        if (change.Key == Keys.Recovery)
-            Recovery = change.Value is null ? new()
-                : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.RecoveryRecord)!;
-        if (change.Key == Keys.Converted)
-            Converted = change.Value is null ? null
-                : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.ConversionRecord);
+        IndexRecord(change);
         if (change.Key.StartsWith(Keys.TimelinePrefix, StringComparison.Ordinal))
             Timelines = Timelines.With(change);
         if (change.Key.StartsWith(Keys.AllocationPrefix, StringComparison.Ordinal))
             IndexAllocation(change);
         return IndexObject(change);
+    }
+
+    private void IndexRecord(KeyChange change)
+    {
+        T? Read<T>(JsonTypeInfo<T> type) where T : class =>
+            change.Value is { } stored ? JsonSerializer.Deserialize(stored.Value.Span, type) : null;
+        if (change.Key == Keys.Cluster)
+            Cluster = Read(RegistryJson.Default.ClusterRecord) ?? Cluster;
+        else if (change.Key == Keys.Recovery)
+            Recovery = Read(RegistryJson.Default.RecoveryRecord) ?? new();
+        else if (change.Key == Keys.Converted)
+            Converted = Read(RegistryJson.Default.ConversionRecord);
+        else if (change.Key == Keys.Lineage)
+            _lineage = Read(RegistryJson.Default.Lineage) ?? new();
+        else if (change.Key.StartsWith(Keys.DivergedPrefix, StringComparison.Ordinal))
+            Diverged = Read(RegistryJson.Default.DivergenceReport) is { } report
+                ? Diverged.SetItem(change.Key, report) : Diverged.Remove(change.Key);
     }
 
     private static RegistryChange? IndexObject(KeyChange change)

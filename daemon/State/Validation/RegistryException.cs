@@ -97,6 +97,25 @@ internal static class Refuse
         "this manager's cluster state lacks changes that a node has; the manager was rolled back, or has missed a restore",
         "wait a few seconds; if this persists, 'overlaynet status' on the manager names the repair");
 
+    /// <summary>For the node whose copy or store it is.</summary>
+    /// <param name="manager">The name of the manager that refuses.</param>
+    public static RegistryException Diverged(string manager) => new(StatusCodes.Status409Conflict, new ErrorBody
+    {
+        Code = ErrorCodes.Diverged,
+        Message = "this node's cluster state has changes that the managers lack, so it goes on serving its own",
+        Field = "registry",
+        Remedy = $"'overlaynet status' on {manager} lists the differences, and the commands that choose one of the two",
+    });
+
+    /// <summary>For a change that has to wait for the operator's choice.</summary>
+    public static RegistryException WhileDiverged() => new(StatusCodes.Status503ServiceUnavailable, new ErrorBody
+    {
+        Code = ErrorCodes.Diverged,
+        Message = "the cluster state on some nodes has diverged from the managers', so the configuration cannot be changed",
+        Field = "registry",
+        Remedy = "see the differences with 'overlaynet status' on a manager, and choose with 'overlaynet converge'",
+    });
+
     private static RegistryException Make(int status, string code, string field, string? value, string problem, string remedy) =>
         new(status, new ErrorBody
         {

@@ -22,6 +22,7 @@ public sealed class PeeredRecoveryTests
         using var traffic = Traffic(sites[1].Client, "web.app.dc2.overlay.internal");
 
         RollBack(manager);
+        Keep(manager);
         Converge(manager, nodes);
         AssertUninterrupted(traffic);
 
@@ -50,6 +51,7 @@ public sealed class PeeredRecoveryTests
         if (loss == "rollback")
         {
             RollBack(manager);
+            Keep(manager);
         }
         else
         {
@@ -77,6 +79,7 @@ public sealed class PeeredRecoveryTests
         Converge(manager, sites[2].Nodes);
 
         RollBack(manager);
+        Keep(manager);
 
         Converge(manager, sites[2].Nodes);
         Assert.Equal("none", (string?)manager.Get("/v1/peering")[0]!["allow"]);
@@ -122,6 +125,8 @@ public sealed class PeeredRecoveryTests
         Assert.All(Enumerable.Range(0, 5).Select(_ => home.Ask("cache-dc2")), answer => Assert.Equal("", answer));
         Assert.Equal(sites[2].Server.Name, home.Ask("web-dc2"));
         worker.Start();
+        if (loss == "rollback")
+            Keep(manager);
         Converge(manager, sites[2].Nodes);
         // The worker's report of the rollback has withdrawn it.
         if (loss == "rollback")
@@ -151,9 +156,14 @@ public sealed class PeeredRecoveryTests
         Converge(manager, cluster.Nodes);
 
         if (loss == "restore")
+        {
             Assert.Contains("stays encrypted", manager.Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
+        }
         else
+        {
             RollBack(manager);
+            Keep(manager);
+        }
 
         Converge(manager, cluster.Nodes);
         Assert.Equal("true", manager.Cli("network", "ls", "--format", "{{.Encrypted}}").Text);
@@ -177,6 +187,9 @@ public sealed class PeeredRecoveryTests
         manager.Boot();
 
         Assert.NotEqual(0, other.TryCli("network", "create", "--dc", "dc1", "intruder").Code);
+        UntilStatus(manager, "only the managers have peer dc2");
+        Assert.NotEqual(0, other.TryCli("network", "create", "--dc", "dc1", "intruder").Code);
+        Keep(manager);
         UntilStatus(manager, "stays removed");
         Assert.DoesNotContain("intruder", manager.Cli("network", "ls").Output, StringComparison.Ordinal);
     }

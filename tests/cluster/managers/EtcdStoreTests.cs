@@ -86,7 +86,7 @@ public sealed class EtcdStoreTests(OneEtcd one) : IClassFixture<OneEtcd>
     {
         await using var old = await EtcdStore.CreateAsync(one.Etcd.Options(), new StoreIdentity("c", 1), [], "/raised/");
         var first = await old.CommitAsync(Put("before", "1"));
-        await old.RaiseIncarnationAsync(2, [new Put("after", new byte[] { 1 })], default);
+        await old.RaiseIncarnationAsync(2, Put("after", "1"), default);
 
         using var stop = new CancellationTokenSource();
         await using var watch = old.WatchAsync("", first.Revision, stop.Token).GetAsyncEnumerator();

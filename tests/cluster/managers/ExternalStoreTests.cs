@@ -165,7 +165,7 @@ public sealed class ExternalStoreTests
         if (stopsManager)
             manager.Start();
 
-        Recovery.UntilStatus(manager, "the cluster state was rolled back");
+        Recovery.Take(manager, worker);
         Recovery.Converge(manager, cluster.Nodes);
         Recovery.AssertUninterrupted(traffic);
 

@@ -73,6 +73,7 @@ public sealed class QuorumRollbackTests
         RollBack(nodes[0]);
 
         Repair(nodes[0], "recover --destroyed node2");
+        Keep(nodes[0]);
         Repair(nodes[0], "node rm --force node2");
         Converge(nodes[0], [nodes[0], nodes[2]]);
         AssertUninterrupted(traffic);
@@ -147,6 +148,7 @@ public sealed class QuorumRollbackTests
         Converge(nodes[0], nodes);
 
         RollBack(nodes[0], nodes[1]);
+        Keep(nodes[0]);
 
         Converge(nodes[0], nodes);
         ManagersCluster.UntilVoters(nodes[0], 2);
@@ -166,7 +168,7 @@ public sealed class QuorumRollbackTests
         Converge(nodes[0], nodes);
         nodes[0].Cli("backup", "--output", backup);
         RollBack(managers);
-        Converge(nodes[0], nodes);
+        UntilStatus(nodes[0], "has diverged");
 
         Assert.Contains("node3 is demoted again", nodes[0].Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
 
@@ -196,7 +198,7 @@ public sealed class QuorumRollbackTests
     }
 
     [Fact]
-    public void An_intact_manager_that_runs_while_lease_renewals_pass_its_revision_saves_its_changes()
+    public void An_intact_manager_that_runs_while_lease_renewals_pass_its_revision_keeps_its_changes()
     {
         using var world = new ManagersCluster(workers: 0);
         var (first, second, intact) = (world.Nodes[0], world.Nodes[1], world.Nodes[2]);
@@ -211,15 +213,14 @@ public sealed class QuorumRollbackTests
 
         unblock();
 
-        UntilStatus(first, "manager node3 had changes");
+        UntilStatus(intact, "its own has changes that the other managers lack");
+        Take(first, intact);
         Converge(intact, world.Nodes);
-        var restore = intact.Cli(Status(first).Split("revocations included, use 'overlaynet ")[1].Split('\'')[0].Split(' '));
-        Converge(intact, world.Nodes);
-        Assert.True(first.TryCli("network", "inspect", "later").Code == 0, $"the network is lost:\n{restore.Output}\n{intact.Log}");
+        first.Cli("network", "inspect", "later");
     }
 
     [Fact]
-    public void A_witness_with_the_only_copy_of_the_lost_changes_saves_them()
+    public void A_witness_with_the_only_copy_of_the_lost_changes_keeps_them()
     {
         using var world = new ManagersCluster(workers: 1, count: 2);
         var (first, second, witness) = (world.Nodes[0], world.Nodes[1], world.Cluster.AddNode());
@@ -232,25 +233,23 @@ public sealed class QuorumRollbackTests
         Converge(first, all);
         witness.PowerOff();
         RollBack(first, second);
-        UntilStatus(first, "was rolled back, for example");
+        Keep(first);
         Converge(first, all[..3]);
 
         witness.Boot();
 
-        UntilStatus(first, $"manager {witness.Name} had changes");
-        Converge(witness, all);
-        witness.Cli(Status(first).Split("revocations included, use 'overlaynet ")[1].Split('\'')[0].Split(' '));
+        Take(first, witness);
         Converge(witness, all);
         first.Cli("network", "inspect", "later");
     }
 
     [Fact]
-    public void An_intact_manager_that_is_outvoted_names_the_restore_that_brings_its_changes_back()
+    public void An_intact_manager_that_is_outvoted_keeps_its_store_until_that_is_taken()
     {
         using var world = new ManagersCluster(workers: 1);
         var (stale, reverted, intact, worker) = (world.Nodes[0], world.Nodes[1], world.Nodes[2], world.Nodes[3]);
         Converge(intact, world.Nodes);
-        var (revoked, before) = (Token(intact), Generation(intact));
+        var revoked = Token(intact);
         reverted.SaveDisk();
         stale.PowerOff();
         Wait.Until("the others have a leader", () => intact.TryCli("token", "rotate", "worker").Code == 0);
@@ -259,19 +258,18 @@ public sealed class QuorumRollbackTests
         intact.PowerOff();
         RollBack(reverted);
         stale.Boot();
-        Wait.Until("the majority has begun a generation", () => Generation(worker) > before, Limit);
+        UntilStatus(stale, "only node4 has network later");
 
         intact.Boot();
-        UntilStatus(stale, "manager node3 had changes");
+        UntilStatus(intact, "its own has changes that the other managers lack");
         intact.Kill();
         intact.Start();
-        Converge(intact, world.Nodes);
-        Assert.Single(Directory.GetFiles($"{intact.State}/backups", "before-rebuild-*"));
-        intact.Cli(Status(stale).Split("revocations included, use 'overlaynet ")[1].Split('\'')[0].Split(' '));
+        UntilStatus(intact, "its own has changes that the other managers lack");
+        Assert.Empty(Directory.GetFiles($"{intact.State}/backups", "before-rebuild-*"));
+        Repair(stale, "converge --take node3");
 
         Converge(intact, world.Nodes);
         stale.Cli("network", "inspect", "later");
         Assert.Contains("rotated or revoked", worker.TryCli("join", "--token", revoked, stale.Address).Error, StringComparison.Ordinal);
-        Assert.DoesNotContain("had changes", Status(stale), StringComparison.Ordinal);
     }
 }

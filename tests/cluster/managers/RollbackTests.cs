@@ -24,7 +24,9 @@ public sealed class RollbackTests
         using var traffic = Traffic(cluster.Attach("client", worker, "shop"), "cart");
 
         RollBack(manager);
+        Keep(manager);
 
+        UntilStatus(worker, $"previous copy of the cluster state is saved as {worker.State}/backups/discarded-");
         UntilStatus(manager, "node node3 lost its membership");
         Assert.Matches("node3 +unadmitted", manager.Cli("node", "ls").Output);
         UntilStatus(manager, "without the published port 8080:80");
@@ -58,6 +60,7 @@ public sealed class RollbackTests
             manager.Cli("node", "update", "--label-add", $"round={i}", "node1");
 
         worker.Start();
+        Keep(manager);
 
         UntilStatus(manager, "container 'loser' was disconnected");
         Wait.Until("its interface is gone", () => loser.Exec("ip", "-o", "link", "show", "type", "veth").Output.Length == 0);
@@ -116,6 +119,8 @@ public sealed class RollbackTests
             ManagersCluster.UntilVoters(manager, 2);
         }
         reconnect();
+        if (what != "a restore")
+            Keep(manager);
 
         Converge(manager, cluster.Nodes);
         AssertUninterrupted(traffic);
@@ -185,6 +190,7 @@ public sealed class RollbackTests
         // The socket of the file-descriptor store belongs to a running process, not to the disk.
         Commands.Run("sh", "-c", "rm $0/registry.db* $0.saved/keeper.sock && cp -a $0.saved/. $0", node.State).Succeeded();
         node.Start();
+        Take(node, node);
 
         Converge(node, [node]);
         AssertUninterrupted(traffic);
@@ -205,6 +211,7 @@ public sealed class RollbackTests
         using var traffic = Traffic(client, "web");
 
         RollBack(manager);
+        Keep(manager);
 
         Wait.Until("the worker follows the new generation", () => Generation(worker) > 1, Limit);
         UntilStatus(manager, "node rm --force node3");
@@ -232,6 +239,7 @@ public sealed class RollbackTests
         if (loss == "rollback")
         {
             RollBack(manager);
+            Keep(manager);
         }
         else
         {
@@ -279,6 +287,8 @@ public sealed class RollbackTests
         var (outsider, manager) = managers == 1 ? (nodes[1], nodes[0]) : (nodes[0], nodes[1]);
         UntilStatus(manager, $"node {outsider.Name} has another CA");
         Repair(outsider, "join", manager);
+        if (managers == 1)
+            Keep(manager);
         Converge(manager, nodes);
         AssertUninterrupted(traffic);
     }

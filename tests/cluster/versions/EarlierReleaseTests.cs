@@ -137,6 +137,35 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Soak")]
+    public void A_node_of_10d5ecc1_keeps_its_diverged_copy_until_the_choice_and_a_manager_of_it_opens_the_result()
+    {
+        using var world = Recovery.OneManager(workers: 1);
+        var (manager, worker) = (world.Nodes[0], world.Nodes[1]);
+        Downgrade(worker);
+        manager.SaveDisk();
+        manager.Cli("network", "create", "later");
+        using var traffic = Recovery.Traffic(world.Populate(worker), "web");
+
+        Recovery.RollBack(manager);
+
+        Recovery.UntilStatus(manager, "on node2 has diverged");
+        worker.Cli("network", "inspect", "later");
+        Recovery.Keep(manager);
+        Wait.Until("it follows", () => Recovery.Generation(worker) == Recovery.Generation(manager), Recovery.Limit);
+        Downgrade(manager);
+        Recovery.Converge(manager, world.Nodes);
+        Recovery.AssertUninterrupted(traffic);
+
+        static void Downgrade(ClusterNode node)
+        {
+            node.Stop();
+            node.Programs = Programs(Releases.Of10d5ecc1);
+            node.Start();
+        }
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
     public void A_node_of_10d5ecc1_answers_the_probes_and_starts_from_a_state_with_a_reachability_table()
     {
         using var cluster = Cluster.Start(2);

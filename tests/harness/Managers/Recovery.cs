@@ -70,6 +70,21 @@ public static class Recovery
         node.Cli(advice.Split(Run)[1].Split(' ').Select(word => word == "TOKEN" ? Token(manager!, role) : word));
     }
 
+    /// <summary>Waits for a divergence, and decides for the managers.</summary>
+    public static void Keep(ClusterNode manager)
+    {
+        UntilStatus(manager, "overlaynet converge --keep");
+        manager.Cli("converge", "--keep");
+    }
+
+    /// <summary>Waits until a node reports a divergence, and decides for its copy.</summary>
+    public static void Take(ClusterNode manager, ClusterNode node)
+    {
+        Wait.Until($"{node.Name} has diverged", () => manager.TryCli("converge", "--take", node.Name, "--dry-run").Code == 0, Limit,
+            () => $"{Seen(manager)}\n{Seen(node)}");
+        manager.Cli("converge", "--take", node.Name);
+    }
+
     public static string Token(ClusterNode manager, string role = "worker") => manager.Cli("token", "show", "--quiet", role).Text;
 
     /// <summary>Until a new change has reached every node, their registries are equal, and none reports an error.</summary>

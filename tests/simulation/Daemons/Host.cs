@@ -50,7 +50,8 @@ internal sealed class Host(Lan lan, Machine machine, bool isTraced)
     public async Task InitAsync()
     {
         var store = new FakeDatabases(Disk, _life!).Open(Path.Combine(Disk.State, StoreFiles.DatabaseFile));
-        await StartAsync(await ClusterInit.RunAsync(store, Disk.State, new InitRequest { Address = machine.Address }, Name, time: _life), store);
+        await StartAsync(await ClusterInit.RunAsync(store, Disk.State, new InitRequest { Address = machine.Address }, Name, time: _life),
+            store);
     }
 
     /// <summary>Restores a backup on a host that is no member.</summary>
@@ -100,7 +101,8 @@ internal sealed class Host(Lan lan, Machine machine, bool isTraced)
             return;
         }
         NodeIdentity.ReplaceAuthorities(Disk.State, answer.Ca).Dispose();
-        await Daemon!.RejoinAsync(NodeIdentity.Replace(Disk.State, previous.Membership with { Managers = answer.Managers }, answer.Certificate, key));
+        await Daemon!.RejoinAsync(NodeIdentity.Replace(Disk.State, previous.Membership with { Managers = answer.Managers },
+            answer.Certificate, key));
     }
 
     /// <summary>Switches the machine on, and starts the daemon, unless it runs or cannot open its files.</summary>
@@ -111,7 +113,8 @@ internal sealed class Host(Lan lan, Machine machine, bool isTraced)
         (machine.IsOn, _life) = (true, new ProcessLife(lan.Clock));
         if (!NodeIdentity.Exists(Disk.State))
             return;
-        var files = string.Concat(new[] { "node.json", "node.pem", "ca.pem" }.Select(file => File.ReadAllText($"{Disk.State}/identity/{file}")));
+        var files = string.Concat(new[] { "node.json", "node.pem", "ca.pem" }.Select(file =>
+            File.ReadAllText($"{Disk.State}/identity/{file}")));
         await StartAsync(_identities.TryGetValue(files, out var known) ? known : _identities[files] = NodeIdentity.Load(Disk.State)!, null);
     }
 

@@ -64,7 +64,8 @@ internal sealed class SimulatedDaemon
         _certificates = new CertificateKeeper(state, _identity, _role.Gate, _local, _client, () => Manager, loggers.CreateLogger<Member>());
         _heartbeat.Answered += Follower.Heard;
         _heartbeat.Answered += _certificates.Heard;
-        var contact = new ManagerContact(() => _heartbeat.Acknowledged, () => _heartbeat.Trouble is not null, Period, life);
+        var contact = new ManagerContact(() => _heartbeat.Acknowledged, () => _heartbeat.Trouble is not null, Period, life)
+        { IsDiverged = () => Follower.Divergence is not null };
         var journal = new EndpointJournal(new JournalFiles(state, life), Follower, life);
         journal.Resume();
         var remotes = new RemoteReadiness(_client, Follower, contact, new(() => [], _ => throw new NotSupportedException(), life),
@@ -99,7 +100,8 @@ internal sealed class SimulatedDaemon
 
     /// <summary>The part of <c>status</c> that is about recovery.</summary>
     public IEnumerable<Finding> Findings =>
-        new RecoveryFindings(_local, _heartbeat, _client.Session, _identity.Current, _directory, Manager, _certificates.SigningFailure).All();
+        new RecoveryFindings(_local, _heartbeat, _client.Session, _identity.Current, _directory, Manager, _certificates.SigningFailure)
+            .All();
 
     /// <summary>The line of <c>status</c> for a node that the managers do not accept; null: they do.</summary>
     public string? Rejection => _heartbeat.Rejection?.Remedy;
@@ -143,7 +145,7 @@ internal sealed class SimulatedDaemon
             _role.Manager = new ManagerPart(_options, _identity, new ManagersNode(Follower, _client), _directory, _local.Events, _host);
             await _role.Manager.StartAsync(store);
         }
-        _ownRoutes = [ManagersViewRoute.For(_local, Manager, _directory)];
+        _ownRoutes = DiscoveryRoutes.For(_local, Manager, _directory);
     }
 
     private IEnumerable<(ApiRoute, ApiServices)> Routes()

@@ -10,7 +10,8 @@ internal sealed class TraceLog(VirtualClock clock, string node) : ILoggerFactory
 
     public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Information;
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?,
+        string> formatter) =>
         Console.WriteLine($"{clock.Elapsed.TotalSeconds,7:0.0}     {node}: {formatter(state, exception)}{exception}");
 
     public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;

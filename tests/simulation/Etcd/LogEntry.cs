@@ -62,8 +62,10 @@ internal sealed class LogEntry
     {
         if (request.Revision > Revision || (request.Revision > 0 && request.Revision < Compacted))
             throw new GrpcException("fake", GrpcCode.OutOfRange,
-                $"etcdserver: mvcc: required revision {(request.Revision > Revision ? "is a future revision" : "has been compacted")}", true);
-        var found = (request.Revision == 0 ? this : Back(entry => entry.Revision <= request.Revision)).Between(request.Key, request.RangeEnd);
+                $"etcdserver: mvcc: required revision {(request.Revision > Revision ? "is a future revision" : "has been compacted")}",
+                    true);
+        var found = (request.Revision == 0 ? this : Back(entry => entry.Revision <= request.Revision))
+            .Between(request.Key, request.RangeEnd);
         var count = request.Limit == 0 ? found.Count : Math.Min(found.Count, (int)request.Limit);
         return new RangeResponse { Kvs = { found[..count] }, More = count < found.Count, Count = found.Count };
     }
@@ -95,7 +97,8 @@ internal sealed class LogEntry
             if (operation.RequestPut is { } put)
             {
                 var created = Find(put.Key)?.CreateRevision ?? Revision + 1;
-                events.Add(new Event { Kv = new() { Key = put.Key, Value = put.Value, CreateRevision = created, ModRevision = Revision + 1 } });
+                events.Add(new Event { Kv = new() { Key = put.Key, Value = put.Value, CreateRevision = created,
+                    ModRevision = Revision + 1 } });
             }
             if (operation.RequestDeleteRange is { } delete)
                 events.AddRange(Between(delete.Key, delete.RangeEnd).Select(gone =>

@@ -15,7 +15,9 @@ namespace OverlayNet.Simulation.Histories;
 internal sealed record Outcome(Violation? Violation, int Fingerprint, TimeSpan Duration, IReadOnlyList<StepKind> Effective,
     IReadOnlyList<string> Repairs);
 
-/// <summary>Forms a cluster, takes the steps of a history, ends all faults, and follows <c>status</c> until there is one registry.</summary>
+/// <summary>
+/// Forms a cluster, takes the steps of a history, ends all faults, and follows <c>status</c> until there is one registry.
+/// </summary>
 internal sealed class HistoryRun
 {
     private const int MaxSecondsToConverge = 600;
@@ -120,9 +122,11 @@ internal sealed class HistoryRun
                 return Begin(_operator.RemoveNodeAsync(manager, other.Name));
             case StepKind.Backup when manager is not null:
                 return Begin(_operator.BackupAsync(manager));
-            case StepKind.StartContainer when member?.Daemon!.Follower.Current.Networks.Values.OrderBy(one => one.Name).ToList() is [_, ..] all:
+            case StepKind.StartContainer
+                when member?.Daemon!.Follower.Current.Networks.Values.OrderBy(one => one.Name).ToList() is [_, ..] all:
                 var network = step.Choice % 4 == 0 ? all[^1] : all[0];
-                return Begin(_world.CommandAsync(member, $"run {container} in {network.Name}", () => member.StartContainerAsync(container, network)));
+                return Begin(_world.CommandAsync(member, $"run {container} in {network.Name}", () =>
+                    member.StartContainerAsync(container, network)));
             case StepKind.StopContainer when Pick([.. host.Containers.Keys], step.Choice) is { } name:
                 return Fault($"{name} stops", () => host.StopContainer(name));
             case StepKind.Partition or StepKind.CloseEtcdPorts or StepKind.ClosePeerPort:
@@ -156,7 +160,8 @@ internal sealed class HistoryRun
                 return Fault("all hosts are off until their certificates have expired", Expire);
             case StepKind.Restore when (MayRestoreOutside ? outsider : manager) is { } restoring:
                 return Begin(_operator.RestoreAsync(restoring, new RestoreRequest { File = _operator.Backup!, Force = true }));
-            case StepKind.Recover when (Pick(managers.FindAll(one => !one.Daemon!.Manager!.IsWorking), step.Target) ?? manager) is { } survivor:
+            case StepKind.Recover when (Pick(managers.FindAll(one => !one.Daemon!.Manager!.IsWorking), step.Target)
+                ?? manager) is { } survivor:
                 return Begin(_operator.RecoverAsync(survivor, [.. Unreachable(survivor)]));
             case StepKind.Join when outsider is not null && manager is not null:
                 return Begin(_operator.JoinAsync(outsider, manager));
@@ -210,7 +215,8 @@ internal sealed class HistoryRun
         host.Disk.TakeSnapshot();
     }
 
-    private bool RollBack(List<Host> hosts) => Fault($"{string.Join(", ", hosts.Select(host => host.Name))} go back to their snapshots", () =>
+    private bool RollBack(List<Host> hosts) =>
+        Fault($"{string.Join(", ", hosts.Select(host => host.Name))} go back to their snapshots", () =>
     {
         hosts.ForEach(host => host.PowerOff());
         hosts.ForEach(host => host.Disk.RollBack());
@@ -255,7 +261,8 @@ internal sealed class HistoryRun
         var printedSince = new Dictionary<(Host, string), TimeSpan>();
         while (_world.Violation is null && !await IsConvergedAsync())
         {
-            printedSince = _operator.Advice().Distinct().ToDictionary(advice => advice, advice => printedSince.GetValueOrDefault(advice, _world.Now));
+            printedSince = _operator.Advice().Distinct().ToDictionary(advice => advice, advice =>
+                printedSince.GetValueOrDefault(advice, _world.Now));
             var due = printedSince.Where(advice => _world.Now - advice.Value >= RepairDelay).Select(advice => advice.Key).ToList();
             if (_world.Now > deadline)
             {
@@ -316,7 +323,8 @@ internal sealed class HistoryRun
         foreach (var daemon in members.Select(host => host.Daemon!))
         {
             var (name, copy) = (daemon.Self.NodeName, daemon.Follower.Committed);
-            if (registry.Nodes.GetValueOrDefault(daemon.Self.NodeId) is not { State: NodeState.Ready } node || node.Role != daemon.Self.Role)
+            if (registry.Nodes.GetValueOrDefault(daemon.Self.NodeId) is not { State: NodeState.Ready } node
+                || node.Role != daemon.Self.Role)
                 return $"{name} is no ready {daemon.Self.Role} in the registry";
             if (!daemon.Follower.IsFollowing || copy.Incarnation != registry.Incarnation
                 || !copy.Networks.Keys.ToHashSet().SetEquals(registry.Networks.Keys)

@@ -1,7 +1,9 @@
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store.Etcd.Wire;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Simulation.Daemons;
 using OverlayNet.Simulation.Etcd;
 
@@ -67,7 +69,8 @@ internal sealed class Invariants
                 && !_world.Hosts.Exists(host => IsKeptAside(host, key)))
                 _world.Fail("durability", $"{name} is neither in the registry nor in a saved copy that status names");
         }
-        RequireDistinct(_world.Members.Except(removed).SelectMany(host => host.Daemon!.Follower.Current.ContainersOn(host.Daemon.Self.NodeId)),
+        RequireDistinct(_world.Members.Except(removed).SelectMany(host =>
+            host.Daemon!.Follower.Current.ContainersOn(host.Daemon.Self.NodeId)),
             "connected containers");
     }
 
@@ -91,6 +94,12 @@ internal sealed class Invariants
                 continue;
             foreach (var file in Directory.GetFiles(folder, "before-*").Where(_readFiles.Add))
                 Ledger.Saved.UnionWith(BackupFile.Load(file).Content.Select(put => put.Key));
+            foreach (var file in new DiscardedCopies(host.Disk.State).All.Select(file => file.FullName).Where(_readFiles.Add))
+            {
+                var copy = JsonSerializer.Deserialize(File.ReadAllBytes(file), OverlayNetJson.Default.RegistrySnapshot)!;
+                Ledger.Saved.UnionWith([.. copy.Networks.Select(one => Kinds.Network.Key(one.Id)),
+                    .. copy.Vips.Select(one => Kinds.Vip.Key(one.Id))]);
+            }
         }
     }
 

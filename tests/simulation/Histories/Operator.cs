@@ -69,6 +69,10 @@ internal sealed class Operator(World world)
                 world.Fail("recover", $"{manager.Name} recovers although it reaches {other.Self.NodeName}, which has newer data");
         });
 
+    public Task ConvergeAsync(Host manager, ConvergeRequest request) =>
+        ChooseAsync(manager, request.Keep ? "converge --keep" : $"converge --take {request.Take}",
+            () => manager.Daemon!.Manager!.Convergence.RunAsync(request, "local", default));
+
     /// <summary>A second registry may exist from now on, which does not know the running containers.</summary>
     public void NoteSplit()
     {
@@ -96,7 +100,11 @@ internal sealed class Operator(World world)
         return command.Split(' ') switch
         {
             ["recover", .. var rest] => RecoverAsync(host, [.. rest.Skip(1)]),
-            ["restore", .., var file] => RestoreAsAdvisedAsync(host, new() { File = file == "BACKUP" ? Backup ?? file : file, Force = true }),
+            ["restore", .. var flags, var file] => RestoreAsAdvisedAsync(host,
+                new() { File = file == "BACKUP" ? Backup ?? file : file, Force = true, KeepNewer = flags.Contains("--keep-newer") }),
+            // Both choices are printed, so the operator takes turns.
+            ["converge", "--take", var name] when Ledger.Repairs.Count % 2 == _networks % 2 => ConvergeAsync(host, new() { Take = name }),
+            ["converge", ..] => ConvergeAsync(host, new() { Keep = true }),
             ["node", "rm", "--force", .. var names] => Task.WhenAll(names.Select(name => RemoveNodeAsync(host, name))),
             ["join", .., var address] => JoinAsync(host, world.Hosts.Find(other => address.StartsWith($"{other.Machine.Host}:"))!),
             ["attach", .., "--name", var name, "--interface", _] => Task.Run(() => host.StopContainer(name)),

@@ -74,7 +74,8 @@ internal sealed class ApiListener(IPAddress address, ProcessLife life, Func<IEnu
     {
         var context = new DefaultHttpContext { RequestServices = this, RequestAborted = connection.Aborted };
         var uri = request.RequestUri!;
-        (context.Request.Method, context.Request.Path, context.Request.QueryString) = (request.Method.Method, uri.AbsolutePath, new(uri.Query));
+        (context.Request.Method, context.Request.Path, context.Request.QueryString) =
+            (request.Method.Method, uri.AbsolutePath, new(uri.Query));
         foreach (var (name, values) in request.Headers.NonValidated)
             context.Request.Headers[name] = values.ToString();
         context.Request.Body = request.Content?.ReadAsStream() ?? Stream.Null;

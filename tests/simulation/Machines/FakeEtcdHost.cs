@@ -35,7 +35,8 @@ internal sealed class FakeEtcdHost(Lan lan, Machine machine, ProcessLife life) :
         var log = Path.Combine(disk.State, record.DataDirectory, "member", "wal");
         var data = Directory.Exists(log) ? disk.Stores.GetValueOrDefault(record.DataDirectory) : Bootstrap(record, name);
         (machine.EtcdDirectory, machine.EtcdIdentity) = (record.DataDirectory, machine.Identity.Current);
-        machine.Etcd = new FakeMember(machine.Host, name, data ?? new(0, 0, LogEntry.Empty), next => disk.Stores[record.DataDirectory] = next)
+        machine.Etcd = new FakeMember(machine.Host, name, data ?? new(0, 0, LogEntry.Empty), next =>
+            disk.Stores[record.DataDirectory] = next)
         {
             IsDiskFull = () => disk.IsFull,
         };
@@ -79,7 +80,8 @@ internal sealed class FakeEtcdHost(Lan lan, Machine machine, ProcessLife life) :
     }
 
     public IEtcdChannel Connect(Uri member) =>
-        new FakeEtcdChannel(lan.Raft, member.Host, () => lan.ReachesEtcd(machine, lan.At(member.Host), member.Port), () => life.Alive, life);
+        new FakeEtcdChannel(lan.Raft, member.Host, () => lan.ReachesEtcd(machine, lan.At(member.Host), member.Port), () =>
+            life.Alive, life);
 
     /// <returns>Null: no member of the existing cluster expects this one.</returns>
     private MemberData? Bootstrap(StoreRecord record, string name)

@@ -1,6 +1,8 @@
 namespace OverlayNet.Simulation.Time;
 
-/// <summary>Simulated time. It moves in ticks, and only when the thread pool has nothing left to do. Timers are rounded up to ticks.</summary>
+/// <summary>
+/// Simulated time. It moves in ticks, and only when the thread pool has nothing left to do. Timers are rounded up to ticks.
+/// </summary>
 internal sealed class VirtualClock
 {
     public static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(500);

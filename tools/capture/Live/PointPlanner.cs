@@ -44,8 +44,8 @@ internal sealed class PointPlanner(CaptureScope scope, ClusterView view, string 
         }
     }
 
-    /// <summary>Whether the object's packets can pass that namespace now.</summary>
-    public bool Needs(TapKind kind) => Taps.Any(tap => tap.Kind == kind) && (kind == TapKind.Host || IsNetworkHere);
+    /// <summary>Whether the object's packets can pass that namespace now. None pass a node that has left the cluster.</summary>
+    public bool Needs(TapKind kind) => Taps.Any(tap => tap.Kind == kind) && (kind == TapKind.Host ? _self is not null : IsNetworkHere);
 
     /// <summary>A container's port whose endpoint is not in the registry, because it is not there yet or has been removed.</summary>
     public bool IsUnknownPort(TapKind kind, Link link) =>

@@ -8,7 +8,7 @@ using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 
-/// <summary><c>overlaynet backup</c>, <c>restore</c> and <c>recover</c>: each says what it did, step by step.</summary>
+/// <summary><c>overlaynet backup</c>, <c>restore</c>, <c>recover</c> and <c>converge</c>: each says what it did, step by step.</summary>
 internal static class RecoveryCommands
 {
     public static Command Backup(Shell shell)
@@ -35,6 +35,11 @@ internal static class RecoveryCommands
             Description = "Restore even if the cluster is working. --dry-run lists the changes that would be lost."
         };
         var dryRun = new Option<bool>("--dry-run") { Description = "List what the restore would change, and change nothing." };
+        var keepNewer = new Option<bool>("--keep-newer")
+        {
+            Description = "Keep what this node knows if that is newer than the backup, and take only the CA and the tokens from the " +
+                "backup. Use it when the managers have lost their data.",
+        };
         var address = Inputs.Address("--address",
             "When restoring on a host outside the cluster: the IP address that other nodes use to reach it. Default: the address of the " +
                 "node with the same name in the backup.");
@@ -44,7 +49,7 @@ internal static class RecoveryCommands
             "Restore the cluster state from a backup. A host outside the cluster becomes the first manager of the restored cluster.",
             "restore --dry-run registry.backup", "restore registry.backup", "restore --name node1 --address 192.0.2.1 registry.backup")
         {
-            file, force, dryRun, address, name,
+            file, force, dryRun, keepNewer, address, name,
         };
         shell.Action(command, async (parsed, api, cancellation) =>
             Print(shell, parsed, await api.WithLongTimeout().SendAsync(DaemonApi.Restore, new RestoreRequest
@@ -52,6 +57,7 @@ internal static class RecoveryCommands
                 File = PathForDaemon(parsed.GetValue(file)!),
                 Force = parsed.GetValue(force),
                 DryRun = parsed.GetValue(dryRun),
+                KeepNewer = parsed.GetValue(keepNewer),
                 Address = parsed.GetValue(address) is { } given ? IPAddress.Parse(given) : null,
                 NodeName = parsed.GetValue(name),
             }, cancellation), parsed.GetValue(dryRun)));
@@ -72,6 +78,21 @@ internal static class RecoveryCommands
         shell.Action(command, async (parsed, api, cancellation) =>
             Print(shell, parsed, await api.WithLongTimeout()
                 .SendAsync(DaemonApi.Recover, new RecoverRequest { Destroyed = parsed.GetValue(destroyed) ?? [] }, cancellation)));
+        return command;
+    }
+
+    public static Command Converge(Shell shell)
+    {
+        var keep = new Option<bool>("--keep") { Description = "Keep the managers' cluster state. The other nodes save their copies." };
+        var take = Inputs.Text("--take", "Replace the managers' cluster state with this node's copy. A backup is saved first.", "NODE");
+        var dryRun = new Option<bool>("--dry-run") { Description = "List what the choice would change, and change nothing." };
+        var command = new CliCommand("converge",
+            "Choose between the managers' cluster state and a node's copy, when 'overlaynet status' says that they have diverged.",
+            "converge --take node2 --dry-run", "converge --take node2", "converge --keep") { keep, take, dryRun };
+        shell.Action(command, async (parsed, api, cancellation) =>
+            Print(shell, parsed, await api.WithLongTimeout().SendAsync(DaemonApi.Converge,
+                new ConvergeRequest { Keep = parsed.GetValue(keep), Take = parsed.GetValue(take), DryRun = parsed.GetValue(dryRun) },
+                cancellation), parsed.GetValue(dryRun)));
         return command;
     }
 

@@ -18,7 +18,7 @@ internal static class HelpGroups
         ("Cluster", "init join leave node token ca tunnel firewall peer cluster config"),
         ("Troubleshooting", "status doctor trace events top capture ui bundle"),
         ("File", "apply export import"),
-        ("Recovery", "backup restore recover"),
+        ("Recovery", "backup restore recover converge"),
         ("Container", "attach detach run cni netavark"),
     ];
 

@@ -33,7 +33,8 @@ internal static class RemoteCommands
         ["capture"] when Given(result, "--read") is not null => null,
         [] or ["init" or "join" or "leave" or "token" or "ca" or "node" or "network" or "service" or "detach" or "endpoint"
             or "floating-vip" or "tunnel" or "firewall" or "peer" or "apply" or "export" or "import" or "dns" or "status" or "events"
-            or "backup" or "recover" or "cluster" or "config" or "completion" or "version" or "manual" or "compose", ..] => null,
+            or "backup" or "recover" or "converge" or "cluster" or "config" or "completion" or "version" or "manual"
+            or "compose", ..] => null,
         _ => "the command needs direct access to the node's kernel or files",
     };
 

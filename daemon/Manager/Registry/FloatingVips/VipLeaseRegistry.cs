@@ -47,33 +47,29 @@ public sealed class VipLeaseRegistry(RegistryCore core)
     public async Task<VipLeaseCommitted> CommitAsync(string set, VipLeaseCommit request, string by = "local",
         CancellationToken cancel = default)
     {
+        // Another store, or a later state of this one, may have granted the lease to another node.
+        if (core.Options.IsRolledBack(core.Current.Incarnation))
+            throw Refuse.Outdated();
         Snapshot snapshot;
         LeaseTable table;
         IReadOnlyList<FloatingVip> vips;
         List<Guard> asKnown;
+        bool followsOwnCopy;
+        var lease = request.Lease;
         lock (core.Replica.Gate)
         {
-            (snapshot, table) = (core.Replica.State.Snapshot, core.Replica.State.Leases);
+            var state = core.Replica.State;
+            (snapshot, table) = (state.Snapshot, state.Leases);
             vips = FloatingVipRules.OfSet(snapshot, set);
+            followsOwnCopy = HasNewestCopy(lease.Holder ?? table.Leases.GetValueOrDefault(set).Value?.Holder);
             // A manager that has yet to hear of a VIP's change must not let an address be kept that the change took away.
-            asKnown = [.. vips.Select(vip => Guard.Unchanged(Kinds.Vip.Key(vip.Id), core.Replica.State.Key(Kinds.Vip.Key(vip.Id)).Mod))];
+            asKnown = [.. vips.Select(vip => Kinds.Vip.Key(vip.Id)).Concat(followsOwnCopy ? [Keys.Lineage] : [])
+                .Select(key => Guard.Unchanged(key, state.Key(key).Mod))];
         }
-        if (vips.Count == 0)
+        if (vips.Count == 0 && !followsOwnCopy)
             throw Refuse.NotFound(Kinds.Vip, set);
-        var lease = request.Lease;
-        if (lease.Incarnation > request.GuardIncarnation || request.GuardIncarnation != core.Replica.Store.Identity.Incarnation)
-            return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
-        // After the restore of a backup from before its conversion, the last holder may still renew.
-        if (vips[0].Mode == FloatingVipMode.Vrrp)
-            return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
-        if (lease.Holder is { } holder
-            && (!snapshot.Nodes.TryGetValue(holder, out var node) || vips[0].PriorityOf(node) == 0))
-            throw Refuse.Conflict("not-a-candidate", "holder", holder, "this node is not eligible to hold the floating VIP",
-                "give the node a priority, or the node labels that the floating VIP requires");
-        // Renewed like this, it would keep an address that somebody else may be given: not before it has heard of the change. (An IPv6
-        // router's link-local address is made of its VRID.)
-        var addresses = vips.SelectMany(FloatingVipRules.AddressesOf).ToHashSet();
-        if (lease.Holder is not null && request.Addresses?.Any(address => !address.IsIPv6LinkLocal && !addresses.Contains(address)) == true)
+        if (lease.Incarnation > request.GuardIncarnation || request.GuardIncarnation != core.Replica.Store.Identity.Incarnation
+            || !(followsOwnCopy ? IsFree(snapshot, set, request) : IsAsDefined(snapshot, vips, request)))
             return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
         if (table.Leases.TryGetValue(set, out var known) && known.Revision == request.GuardRevision && !Follows(known.Value, lease))
             throw Refuse.Conflict("stale-epoch", "epoch", $"{lease.Incarnation}.{lease.Epoch}",
@@ -82,8 +78,8 @@ public sealed class VipLeaseRegistry(RegistryCore core)
                 "read the floating VIP's current lease, then retry");
 
         var puts = new List<Put> { new(Keys.Lease(set), JsonSerializer.SerializeToUtf8Bytes(lease, OverlayNetJson.Default.VipLease)) };
-        var moved = !snapshot.VipHolders.TryGetValue(set, out var before)
-            || before.NodeId != lease.Holder || before.Incarnation != lease.Incarnation || before.Epoch != lease.Epoch;
+        var moved = vips.Count > 0 && (!snapshot.VipHolders.TryGetValue(set, out var before)
+            || before.NodeId != lease.Holder || before.Incarnation != lease.Incarnation || before.Epoch != lease.Epoch);
         if (moved)
         {
             puts.Add(new Put(Kinds.VipHolder.Key(set), JsonSerializer.SerializeToUtf8Bytes(new VipHolder
@@ -183,7 +179,7 @@ public sealed class VipLeaseRegistry(RegistryCore core)
         {
             var more = core.Replica.NextChange;
             var (snapshot, table) = (core.Current, core.Replica.Leases);
-            foreach (var set in SetsOf(snapshot, nodeId))
+            foreach (var set in SetsOf(snapshot, nodeId).Union(HasNewestCopy(nodeId) ? table.Leases.Keys : []))
             {
                 var lease = table.Leases.GetValueOrDefault(set);
                 if (!sent.TryGetValue(set, out var revision) || revision != lease.Revision)
@@ -213,6 +209,29 @@ public sealed class VipLeaseRegistry(RegistryCore core)
         }
     }
 
+    /// <summary>Whether a lease is for the floating VIPs as the registry has them.</summary>
+    /// <exception cref="RegistryException">The holder is no candidate.</exception>
+    private static bool IsAsDefined(Snapshot snapshot, IReadOnlyList<FloatingVip> vips, VipLeaseCommit request)
+    {
+        // After the restore of a backup from before its conversion, the last holder may still renew.
+        if (vips[0].Mode == FloatingVipMode.Vrrp)
+            return false;
+        if (request.Lease.Holder is not { } holder)
+            return true;
+        if (!snapshot.Nodes.TryGetValue(holder, out var node) || vips[0].PriorityOf(node) == 0)
+            throw Refuse.Conflict("not-a-candidate", "holder", holder, "this node is not eligible to hold the floating VIP",
+                "give the node a priority, or the node labels that the floating VIP requires");
+        // Renewed like this, it would keep an address that somebody else may be given: not before it has heard of the change. (An IPv6
+        // router's link-local address is made of its VRID.)
+        var addresses = vips.SelectMany(FloatingVipRules.AddressesOf).ToHashSet();
+        return request.Addresses?.All(address => address.IsIPv6LinkLocal || addresses.Contains(address)) != false;
+    }
+
+    /// <summary>Whether no node that follows the registry can have the lease's addresses without that lease.</summary>
+    private static bool IsFree(Snapshot snapshot, string set, VipLeaseCommit request) => !set.Contains('/', StringComparison.Ordinal)
+        && !snapshot.Vips.Values.Where(vip => vip.LeaseSet != set || vip.Mode == FloatingVipMode.Vrrp)
+            .SelectMany(FloatingVipRules.AddressesOf).Intersect(request.Addresses ?? []).Any();
+
     private static IEnumerable<string> SetsOf(Snapshot snapshot, string nodeId) => !snapshot.Nodes.TryGetValue(nodeId, out var node) ? [] :
         snapshot.Vips.Values.Where(vip => vip.Mode == FloatingVipMode.Fenced && vip.PriorityOf(node) > 0)
             .Select(vip => vip.LeaseSet).Distinct();
@@ -224,6 +243,12 @@ public sealed class VipLeaseRegistry(RegistryCore core)
             && (after.Epoch > before.Epoch
                 ? after.Holder is not null
                 : after.Epoch == before.Epoch && (after.Holder is null || after.Holder == before.Holder)));
+
+    /// <summary>The nodes with the most advanced diverged copy get leases for the floating VIPs as that copy has them.</summary>
+    private bool HasNewestCopy(string? nodeId) => core.Replica.State.Diverged is { IsEmpty: false } reports && nodeId is not null
+        && reports.TryGetValue(Keys.Diverged(nodeId, isStore: false), out var own)
+        && own.Copy.Configuration == reports.Values.Where(report => !report.Copy.IsStore)
+            .MaxBy(report => (report.Copy.Position.Incarnation, report.Copy.Position.Revision))!.Copy.Configuration;
 
     private Guard StillThere(FloatingVip vip)
     {

@@ -234,6 +234,8 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
         if (forGood)
             draft.Mark(Keys.RemovedNodePrefix + id, node.Name);
         draft.StopWaitingFor(id);
+        foreach (var key in draft.State.Diverged.Where(entry => entry.Value.NodeId == id).Select(entry => entry.Key))
+            draft.Release(key);
         draft.GuardUnchanged(Keys.NodeMembers(id));
         draft.Release(Keys.NodeMembers(id));
         draft.Release(Keys.NodeName(node.Name));

@@ -78,17 +78,15 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
             Revision = core.Current.Revision,
             Accepted = recovery.Expects(nodeId),
             LostInRollback = isLostInRollback,
+            Discarded = !isDeadEnd && report.Known is not null && core.Replica.State.Lineage.Lacks(report.Known),
         };
     }
 
     /// <summary>Lists a conflict in <c>status</c>, <c>doctor</c> and the event log.</summary>
-    /// <param name="onlyAfterRollback">Not if a restore has followed the rollback, and so discarded the change on purpose.</param>
-    public async Task NoteAsync(string nodeId, RestoreConflict conflict, CancellationToken cancel, bool onlyAfterRollback = false)
+    public async Task NoteAsync(string nodeId, RestoreConflict conflict, CancellationToken cancel)
     {
-        var written = await core.WriteAsync(
-            draft => onlyAfterRollback && draft.State.Key(Keys.RolledBack).Mod == 0 ? null : Note(draft, nodeId, conflict), cancel);
-        if (!onlyAfterRollback || written.Value is not null)
-            core.Record("registry", "conflict", conflict.Object, "restore", written.Revision, conflict.Message);
+        var written = await core.WriteAsync(draft => Note(draft, nodeId, conflict), cancel);
+        core.Record("registry", "conflict", conflict.Object, "restore", written.Revision, conflict.Message);
     }
 
     /// <inheritdoc cref="ConflictUpkeep.Plan"/>

@@ -5,6 +5,8 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Compares other copies of the registry with its own history.</summary>
 internal sealed class RegistryHistory(RegistryCore core)
 {
+    public HistorySummary Summary => core.Replica.State.Timelines.UpTo(core.Replica.Leases.Revision);
+
     /// <inheritdoc cref="Timelines"/>
     public Task BeginTimelineAsync(CancellationToken cancel) => core.WriteAsync(
         draft =>
@@ -25,8 +27,7 @@ internal sealed class RegistryHistory(RegistryCore core)
             var current = core.Replica.State.Snapshot;
             var (timeline, start) = core.Replica.State.Timelines.At(current.Revision);
             var fork = copy.Incarnation == current.Incarnation ? Math.Min(start, copy.Revision) : start;
-            var history = core.Replica.State.Timelines.UpTo(core.Replica.State.Leases.Revision);
-            return RecoveryRecord.Of(current, new RegistryPosition(current.Incarnation, fork - 1), history) with
+            return RecoveryRecord.Of(current, new RegistryPosition(current.Incarnation, fork - 1), Summary) with
             {
                 // A witness has no containers to wait for, but may have the only copy of what was lost.
                 Destroyed = [.. current.Nodes.Values.Where(node => node.Witness).Select(node => node.Id).Order(StringComparer.Ordinal)],

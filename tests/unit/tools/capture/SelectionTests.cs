@@ -119,6 +119,15 @@ public sealed class SelectionTests
     }
 
     [Fact]
+    public void A_node_that_has_left_the_cluster_does_not_miss_its_underlay()
+    {
+        var (scope, node) = (new CaptureScope { HasVxlan = true }, Registry.Nodes[0].Id);
+
+        Assert.True(new PointPlanner(scope, View, node, []).Needs(TapKind.Host));
+        Assert.False(new PointPlanner(scope, new ClusterView(Registry with { Nodes = [] }), node, []).Needs(TapKind.Host));
+    }
+
+    [Fact]
     public void A_connection_stays_the_services_when_its_backend_leaves()
     {
         var (web, without) = (Select(new() { Service = "web" }), new ClusterView(Registry with { Endpoints = [] }));

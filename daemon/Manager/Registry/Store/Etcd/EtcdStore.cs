@@ -301,7 +301,7 @@ public sealed partial class EtcdStore : IRegistryStore
     }
 
     /// <summary>Begins the next incarnation in place, together with one write. Does nothing if another manager was faster.</summary>
-    internal Task RaiseIncarnationAsync(long incarnation, IEnumerable<Put> puts, CancellationToken cancel) => _client.WriteAsync(
+    internal Task RaiseIncarnationAsync(long incarnation, Transaction change, CancellationToken cancel) => _client.WriteAsync(
         EtcdMethods.Txn, new TxnRequest
         {
             Compare = { new Compare { Key = _identityKey, Target = Compare.Types.CompareTarget.Value, Value = _identityValue } },
@@ -309,7 +309,8 @@ public sealed partial class EtcdStore : IRegistryStore
             {
                 EtcdImport.PutOp(_root + IdentityKey, ByteString.CopyFrom(
                     JsonSerializer.SerializeToUtf8Bytes(Identity with { Incarnation = incarnation }, EtcdJson.Default.StoreIdentity))),
-                puts.Select(put => EtcdImport.PutOp(_prefix + put.Key, ByteString.CopyFrom(put.Value.Span))),
+                change.Puts.Select(put => EtcdImport.PutOp(_prefix + put.Key, ByteString.CopyFrom(put.Value.Span))),
+                change.Deletes.Select(key => new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Key(key) } }),
             },
         }, TxnResponse.Parser, cancel);
 

@@ -17,7 +17,7 @@ public sealed class StoreArchiveTests
 
         var path = archive.Save("leave", await ReadAsync(f));
 
-        Assert.Equal("kept", Assert.Single(ManagerPart.LoadBackup(path).Registry.Networks.Values).Name);
+        Assert.Equal("kept", Assert.Single(RegistryRecovery.LoadBackup(path).Registry.Networks.Values).Name);
         File.SetLastWriteTimeUtc(path, f.Time.GetUtcNow().UtcDateTime.AddDays(-6));
         Assert.Contains(path, Assert.Single(archive.Parts()).Detail);
         File.SetLastWriteTimeUtc(path, f.Time.GetUtcNow().UtcDateTime.AddDays(-8));
@@ -36,7 +36,7 @@ public sealed class StoreArchiveTests
         File.WriteAllText(f.Directory.File("backups"), "no directory");
         Assert.False(await archive.TrySaveAsync("rebuild", () => Task.FromResult(backup)));
 
-        Assert.Null(archive.NewestBackup());
+        Assert.Empty(archive.Parts());
     }
 
     [Fact]

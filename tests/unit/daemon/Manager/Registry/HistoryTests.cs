@@ -72,7 +72,8 @@ public sealed class HistoryTests
         var content = await after.Store.RangeAsync("");
 
         await using var store = await SqliteStore.CreateAsync(new SqliteStoreOptions { Path = after.Directory.File("moved.db") },
-            after.Store.Identity with { Incarnation = 10 }, StoreReplacement.With(content.Items.Select(item => new Put(item.Key, item.Value)),
+            after.Store.Identity with { Incarnation = 10 },
+                StoreReplacement.With(content.Items.Select(item => new Put(item.Key, item.Value)),
                 new ConversionRecord(10, HistorySummary.Of(after.Store.Identity, content)).ToPut()));
         await using var moved = await ClusterRegistry.StartAsync(store, new ClusterRegistryOptions());
 

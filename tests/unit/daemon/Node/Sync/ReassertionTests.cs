@@ -384,16 +384,6 @@ public sealed class ReassertionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_a_restore_has_discarded_is_not_offered_as_lost_in_a_rollback()
-    {
-        await RestoreAsync();
-
-        await _restored.Reports.NoteAsync(RegistryFixture.Node(1).Id, RestoreConflicts.Of("n1", "lost", "none"), default, onlyAfterRollback: true);
-
-        Assert.Empty(Conflicts);
-    }
-
-    [Fact]
     public async Task A_notice_is_dropped_after_a_day_and_a_disconnected_container_when_it_has_ended()
     {
         await RestoreAsync();

@@ -10,13 +10,14 @@ using OverlayNet.Daemon.Security;
 namespace OverlayNet.Daemon.Api;
 
 /// <summary>
-/// What every node answers to a <see cref="NodeProbe"/>. A valid certificate is enough: the two nodes' registries may disagree about
-/// who is a member.
+/// What a node shows others of the registry that it knows. The caller's certificate alone decides, because the two nodes' registries may
+/// disagree about who is a member.
 /// </summary>
-internal static class ManagersViewRoute
+internal static class DiscoveryRoutes
 {
     /// <param name="manager">Null on a worker.</param>
-    public static ApiRoute For(NodeContext local, ManagerPart? manager, ManagerDirectory directory) =>
+    public static ApiRoute[] For(NodeContext local, ManagerPart? manager, ManagerDirectory directory) =>
+    [
         NodeToNodeApi.ManagersView.Answer(call =>
         {
             if (call.Context.Connection is not { ClientCertificate: { } certificate, RemoteIpAddress: { } from })
@@ -25,7 +26,28 @@ internal static class ManagersViewRoute
             if (manager is { Store.IsEmbedded: true } && asker?.Role == NodeRole.Manager)
                 directory.NoteCaller(from);
             return View(local, manager, asker?.NodeId ?? "");
-        });
+        }),
+        NodeToNodeApi.DivergedCopy.Answer(_ =>
+            local.Follower.Divergence is null ? throw NotDiverged() : local.Follower.Committed.ToContract())
+            .After(RequireManager),
+        NodeToNodeApi.DivergedStore.Handle(async call =>
+        {
+            using var backup = new MemoryStream();
+            (manager?.Store.DivergedData ?? throw NotDiverged()).Write(backup);
+            call.Context.Response.ContentType = ContentTypes.JsonLines;
+            await call.Context.Response.Body.WriteAsync(backup.GetBuffer().AsMemory(0, (int)backup.Length), call.Aborted);
+        }).After(RequireManager),
+    ];
+
+    private static void RequireManager(ApiCall call)
+    {
+        if (call.Context.Connection.ClientCertificate is not { } certificate
+            || CertificateSubject.Of(certificate)?.Role != NodeRole.Manager)
+            throw Refuse.Forbidden(call.By, "this request requires a manager's certificate", "run 'overlaynet converge' on a manager");
+    }
+
+    private static RegistryException NotDiverged() =>
+        Refuse.Conflict("not-diverged", "registry", null, "this node's cluster state has not diverged", "see 'overlaynet status'");
 
     private static ManagersView View(NodeContext local, ManagerPart? manager, string askerId)
     {
@@ -36,6 +58,7 @@ internal static class ManagersViewRoute
             Position = known.Position,
             Managers = AddressBook.Of(known).Managers,
             Serving = manager is { IsWorking: true, StoreProblem: null },
+            RolledBack = manager?.Registry?.IsRolledBack == true,
             HasData = manager?.Store.HasData == true,
             BackupAt = manager is { IsWorking: false } ? manager.Backups.Newest?.TakenAt : null,
             StoreToken = manager?.Store.Record?.Token,

@@ -1,0 +1,30 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Managers;
+using OverlayNet.Daemon.Registry;
+
+namespace OverlayNet.Daemon.Diagnosis;
+
+/// <summary>Lays out the choice between the managers' cluster state and a diverged copy. Pure.</summary>
+internal static class DivergenceFindings
+{
+    public static Finding Of(OtherHistory history)
+    {
+        var nodes = Names.Some([.. history.Reports.Select(report => report.Node).Distinct().Order(StringComparer.Ordinal)]);
+        var problem = $"the cluster state on {nodes} has diverged from the managers', so the configuration cannot be changed";
+        if (history is not { Source.Node: var source, Difference: { } difference })
+            return DoctorChecks.RecoveryDiverged.Found(nodes, problem, null,
+                "to see the differences, start the daemon there, in this manager's release; to discard that copy unseen, " +
+                "run: overlaynet converge --keep");
+        string[] lists =
+        [
+            .. List($"only {source} has", difference.OnlyInFirst),
+            .. List("only the managers have", difference.OnlyInSecond),
+            .. List("the settings differ for", difference.Changed),
+        ];
+        var differences = string.Join("; ", lists.DefaultIfEmpty("the join tokens or the CA differ"));
+        return DoctorChecks.RecoveryDiverged.Found(nodes, $"{problem}; {differences}", null,
+            $"to keep the managers' state, use 'overlaynet converge --keep'; to take the other, run: overlaynet converge --take {source}");
+    }
+
+    private static string[] List(string intro, List<string> objects) => objects.Count == 0 ? [] : [$"{intro} {Names.Some(objects)}"];
+}

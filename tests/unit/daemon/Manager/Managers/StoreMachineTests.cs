@@ -1,0 +1,70 @@
+using OverlayNet.Daemon.Managers;
+
+namespace OverlayNet.UnitTests.Daemon.Managers;
+
+public sealed class StoreMachineTests
+{
+    private static readonly StoreFacts Member = new() { Kind = StoreKind.Member, Generation = 2, IsRunning = true };
+    private StoreState _state = new();
+
+    [Fact]
+    public void A_member_is_opened_and_then_maintained()
+    {
+        Assert.Equal(StoreAction.Open, Check(Member));
+        Assert.Equal(StoreAction.Wait, Step(new StoreInput.Working()));
+        Assert.Equal(StoreAction.Maintain, Check(Member with { IsOpen = true, HasQuorum = true }));
+    }
+
+    [Fact]
+    public void A_member_that_hangs_at_its_start_leaves_the_decision_to_the_others()
+    {
+        var actions = Enumerable.Range(0, 4).Select(_ =>
+        {
+            Step(new StoreInput.Failed());
+            Check(Member);
+            return Step(new StoreInput.Asked(Standing.Member));
+        });
+
+        Assert.Equal([StoreAction.Open, StoreAction.JoinIfContradicted, StoreAction.Open, StoreAction.JoinIfContradicted], actions);
+    }
+
+    [Fact]
+    public void Missing_data_is_replaced_only_when_the_others_have_a_majority()
+    {
+        Assert.Equal(StoreAction.AskOthers, Check(Member with { IsRunning = false, IsDataMissing = true }));
+        Assert.Equal(StoreAction.Open, Step(new StoreInput.Asked(Standing.Unknown)));
+        Assert.Equal(StoreAction.Join, Step(new StoreInput.Asked(Standing.Member)));
+    }
+
+    [Fact]
+    public void Three_crashes_in_a_row_count_as_damage()
+    {
+        var crashed = Member with { IsRunning = false, HasCrashed = true };
+
+        Assert.Equal([StoreAction.Open, StoreAction.Open, StoreAction.AskOthers], [Check(crashed), Check(crashed), Check(crashed)]);
+        Assert.Equal(StoreAction.Join, Step(new StoreInput.Asked(Standing.Member)));
+    }
+
+    [Fact]
+    public void A_diverged_store_stays_stopped_while_the_others_serve_and_runs_again_without_them()
+    {
+        var stopped = Member with { IsOpen = true, IsRunning = false, OthersServe = true };
+        Assert.Equal(StoreAction.Join, Check(stopped with { IsContradicted = true }));
+        Assert.Equal(StoreAction.Wait, Step(new StoreInput.Diverged()));
+
+        Assert.Equal(StoreAction.Join, Check(stopped));
+        Step(new StoreInput.NotJoined());
+        Assert.Equal(StorePhase.Diverged, _state.Phase);
+
+        Assert.Equal(StoreAction.AskOthers, Check(stopped with { OthersServe = false }));
+        Assert.Equal(StoreAction.Maintain, Step(new StoreInput.Asked(Standing.Unknown)));
+    }
+
+    private StoreAction Check(StoreFacts facts) => Step(new StoreInput.Checked(facts));
+
+    private StoreAction Step(StoreInput input)
+    {
+        (_state, var action) = StoreMachine.Step(_state, input);
+        return action;
+    }
+}

@@ -1,0 +1,47 @@
+using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Daemon.Registry.Store.Etcd;
+using OverlayNet.Simulation.Etcd;
+using OverlayNet.Simulation.Machines;
+using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Managers;
+using Xunit.Abstractions;
+
+namespace OverlayNet.UnitTests.Simulation;
+
+/// <summary>The simulation's store passes the same suite as SQLite and real etcd.</summary>
+public sealed class SimulatedStoreConformance : StoreConformance
+{
+    protected override async Task<IRegistryStore> OpenAsync() => await EtcdStore.CreateAsync(
+        FakeDatabases.Alone(FakeRaft.NewCluster(1, "alone", ""), _ => { }, TimeProvider.System), new StoreIdentity("test", 1), []);
+}
+
+/// <summary>
+/// Runs the simulation as a program, because it needs a thread pool of its own; see docs/develop/internals/simulation.md.
+/// </summary>
+public sealed class SimulationTests(ITestOutputHelper output)
+{
+    [Fact]
+    public void Fixed_seeds_violate_nothing_and_give_the_same_histories_every_time()
+    {
+        var runs = Enumerable.Range(0, 2).Select(_ => Run(TimeSpan.FromMinutes(5), "run", "2", "4")).ToList();
+
+        Assert.Single(runs.Select(run => run.Lines.Single(line => line.StartsWith("fingerprint", StringComparison.Ordinal))).Distinct());
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void Half_an_hour_on_new_seeds_violates_nothing()
+    {
+        var steps = Run(TimeSpan.FromMinutes(40), "soak", $"{Random.Shared.Next(1 << 30)}", "30").Lines
+            .Single(line => line.StartsWith("steps:", StringComparison.Ordinal));
+
+        Assert.DoesNotMatch(" [0-4](,|$)", steps);
+    }
+
+    private CommandResult Run(TimeSpan timeout, params string[] arguments)
+    {
+        var result = Commands.Run(timeout, "dotnet", [typeof(FakeRaft).Assembly.Location, .. arguments]);
+        output.WriteLine(result.Output);
+        return result.Succeeded();
+    }
+}
