@@ -42,7 +42,10 @@ internal static class VipRoutes
             call.MayActFor(holder);
         else if (call.Registry.Replica.Leases.Leases.GetValueOrDefault(set).Value?.Holder is { } held)
             call.MayActFor(held);
-        return await call.Registry.VipLeases.CommitAsync(set, request, call.By, call.Aborted);
+        var answer = await call.Registry.VipLeases.CommitAsync(set, request, call.By, call.Aborted);
+        if (answer.Outcome == VipLeaseOutcome.Conflict && await call.Registry.VipLeases.HasLostAsync(set, request, call.Aborted))
+            call.Manager.Part?.Rollback.NoticeLostLease(new(request.GuardIncarnation, request.GuardRevision));
+        return answer;
     }
 
     private static async Task BidAsync(ApiCall call, VipBid bid)

@@ -108,7 +108,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
         Revision = Header.Revision,
     };
 
-    /// <summary>Has no timelines if the backup is from an earlier release, or made from a node's copy.</summary>
+    /// <summary>Has no timelines if the backup is from an earlier release.</summary>
     internal HistorySummary History => Header.History ?? new(Header.Incarnation, Header.Revision, new Dictionary<string, long>());
 
     internal AuthorityRecord Authority => AuthorityRecord.Parse(Content.First(put => put.Key == Keys.CertificateAuthority).Value);

@@ -44,8 +44,11 @@ internal static class CachedCopy
             [.. sets.Select(Keys.Lease), .. sets.Select(Kinds.VipHolder.Key), .. peers[true].Select(peer => Keys.PeerSecret(peer.Id))];
         var rest = store.Content
             .Where(put => kept.Contains(put.Key) || FromStore.Any(prefix => put.Key.StartsWith(prefix, StringComparison.Ordinal)));
-        return new(new BackupHeader(BackupFile.FormatName, store.Header.ClusterId, copy.Incarnation, copy.Revision, now, node, false),
-            StoreReplacement.With(rest, draft.ToTransaction().Puts));
+        // A copy knows only its last timeline, so one from any other may have changes that it lacks.
+        var history = copy.Position.History is not { } name ? null
+            : new HistorySummary(copy.Incarnation, copy.Revision, new Dictionary<string, long> { [Timelines.TimelineOf(name)] = 0 });
+        var header = new BackupHeader(BackupFile.FormatName, store.Header.ClusterId, copy.Incarnation, copy.Revision, now, node, false);
+        return new(header with { History = history }, StoreReplacement.With(rest, draft.ToTransaction().Puts));
     }
 
     private static void PutAll<T>(Draft draft, IEnumerable<T> objects) where T : class

@@ -23,7 +23,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
     private readonly ConcurrentDictionary<string, (LostNode Node, long At)> _lost = new();
 
     /// <param name="Incarnation">Of this registry when the node asked.</param>
-    /// <param name="Node">Null: the copy is a newer store, which another manager serves.</param>
+    /// <param name="Node">Null: no node has the copy, which is a lease or another manager's newer store.</param>
     private sealed record Evidence(long Incarnation, Node? Node, RegistryCopy Copy, long FirstAt, long LastAt);
 
     /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
@@ -62,6 +62,8 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
 
     public void Notice(LostNode caller) => _lost[caller.Node.Id] = (caller, time.GetTimestamp());
 
+    public void NoticeLostLease(RegistryPosition lease) => Notice(lease.Incarnation, null, new(lease, null));
+
     /// <summary>A node that joined after the snapshot reveals a rollback too. In the next generation, it is listed.</summary>
     public async Task TakeLostNodesAsync(ClusterRegistry registry, CancellationToken cancel)
     {
@@ -80,7 +82,10 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
 
     /// <summary>Managers outside this store that may still have the lost changes. Their store must win, so the repair waits.</summary>
     public IReadOnlyList<string> WaitsFor(ClusterRegistry registry) => store.IsExternal ? [] :
-        [.. Current(registry).SelectMany(one => one.Copy.Managers.Where(name => !SharesStore(registry, name, one))).Distinct()];
+    [
+        .. Current(registry).SelectMany(one => one.Copy.Managers.Where(name => !SharesStore(registry, name, one))).Distinct()
+            .Where(name => !others.LacksData(name)),
+    ];
 
     /// <param name="destroyed">Managers that the operator has declared lost.</param>
     /// <returns>Whether a new generation was begun.</returns>
@@ -95,7 +100,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
         var next = StoreIdentity.Next(Math.Max(current, newest.Incarnation), time.GetUtcNow());
         var (recovery, own) = (registry.History.RecoveryFrom(newest), await registry.Divergence.DescribeAsync(cancel));
         // A rollback that restarted no manager left no mark on the timelines.
-        var isVisible = newest.Incarnation != current || recovery.History!.Contradicts(newest);
+        var isVisible = newest.Incarnation != current || recovery.SurvivingTimeline is not null;
         var from = isVisible ? recovery.History! : recovery.History! with { Revision = recovery.Base!.Revision };
         var lineage = registry.Replica.State.Lineage.Then(new(next, from, own.Configuration, own.Secrets));
         // Further nodes are listed when they ask again. These few keep the configuration from being changed until then.
@@ -144,9 +149,9 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
 
     private string ManagerName(ClusterRegistry registry) => registry.Current.Nodes.GetValueOrDefault(store.Place.Name)?.Name ?? "a manager";
 
-    private void Notice(long incarnation, Node node, RegistryCopy copy)
+    private void Notice(long incarnation, Node? node, RegistryCopy copy)
     {
-        var (now, key) = (time.GetTimestamp(), (node.Id, copy.IsStore));
+        var (now, key) = (time.GetTimestamp(), (node?.Id ?? "", copy.IsStore));
         var first = _evidence.TryGetValue(key, out var before) && IsCurrent(before, incarnation) ? before.FirstAt : now;
         _evidence[key] = new Evidence(incarnation, node, copy, first, now);
     }

@@ -19,7 +19,7 @@ internal enum CopyVerdict
 }
 
 /// <summary>What an incarnation was made from.</summary>
-/// <param name="From">Without timelines if it was made from a node's copy.</param>
+/// <param name="From">Without timelines if an earlier release wrote it; then only positions are compared.</param>
 /// <param name="Configuration">As in <see cref="RegistryCopy"/>; null: unknown.</param>
 internal sealed record IncarnationStart(long Incarnation, HistorySummary From, string? Configuration = null, string? Secrets = null)
 {

@@ -116,6 +116,26 @@ public sealed class VipLeaseRegistry(RegistryCore core)
         }
     }
 
+    /// <summary>
+    /// Whether the caller has seen a later write of a lease than the registry has. A rollback that lost only renewals shows nowhere else,
+    /// and the caller would never accept the older lease.
+    /// </summary>
+    public async Task<bool> HasLostAsync(string set, VipLeaseCommit request, CancellationToken cancel)
+    {
+        bool IsBehind()
+        {
+            lock (core.Replica.Gate)
+            {
+                var state = core.Replica.State;
+                // A floating VIP that was made or changed since may have had its lease deleted.
+                return request.GuardIncarnation == state.Leases.Incarnation && FloatingVipRules.OfSet(state.Snapshot, set)
+                    .Select(vip => state.Key(Kinds.Vip.Key(vip.Id)).Mod).Append(state.Leases.Leases.GetValueOrDefault(set).Revision)
+                    .All(revision => revision < request.GuardRevision);
+            }
+        }
+        return IsBehind() && await core.Replica.ConfirmAsync(cancel) && IsBehind();
+    }
+
     /// <summary>Writes a bid; the holder answers it by a release.</summary>
     public async Task PlaceBidAsync(string set, VipBid bid, CancellationToken cancel = default)
     {

@@ -115,6 +115,9 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     public TimeSpan SinceConfirmed =>
         Volatile.Read(ref _confirmedAt) is var at and not 0 ? _options.Time.GetElapsedTime(at) : TimeSpan.MaxValue;
 
+    /// <summary>The last answer has turned out to be from another etcd cluster, whose majority says nothing about this one's.</summary>
+    public void ForgetConfirmation() => Volatile.Write(ref _confirmedAt, 0);
+
     private Uri Preferred => _options.Preferred is { } preferred && _members.Contains(preferred)
         ? preferred
         : _members[(int)(Hash(_options.ClientId) % (uint)_members.Count)];

@@ -317,8 +317,10 @@ public sealed partial class EtcdStore : IRegistryStore
     /// <exception cref="RegistryStoreException">The answer is from another etcd cluster than this store's.</exception>
     internal void ThrowIfOther(ResponseHeader header)
     {
-        if (header.ClusterId != _clusterId)
-            throw new RegistryStoreException("the etcd cluster was replaced by a different cluster after this manager connected");
+        if (header.ClusterId == _clusterId)
+            return;
+        _client.ForgetConfirmation();
+        throw new RegistryStoreException("the etcd cluster was replaced by a different cluster after this manager connected");
     }
 
     private bool BeginsNextIncarnation(Event change) => change.Kv.Key == _identityKey && !change.Kv.Value.IsEmpty
