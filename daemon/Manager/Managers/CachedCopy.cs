@@ -72,7 +72,8 @@ internal static class CachedCopy
             .. services.SelectMany(one => Addresses(Kinds.Service.Key(one.Id), one.NetworkId, one.Vip4, one.Vip6)),
             .. copy.Reservations.Values.SelectMany(one => Addresses(Kinds.Reservation.Key(one.Id), one.NetworkId, one.Address)),
             .. endpoints.SelectMany(one => Addresses(Kinds.Endpoint.Key(one.Id), one.NetworkId, one.Address4, one.Address6)),
-            .. endpoints.Select(one => (Keys.Mac(one.NetworkId, one.Mac), one.Id)),
+            .. endpoints.Where(one => copy.Networks.TryGetValue(one.NetworkId, out var network) && EndpointPlans.IsClaimed(network, one))
+                .Select(one => (Keys.Mac(one.NetworkId, one.Mac), one.Id)),
             .. endpoints.Where(one => one.Kind == EndpointKind.Container).Select(one =>
             (Keys.EndpointName(one.NetworkId, one.Name), one.Id)),
             .. copy.Vips.Values.SelectMany(one => Owned(one.Id, Keys.VipName(one.Name), Keys.VipVrid(one.Interface, one.Vrid))),

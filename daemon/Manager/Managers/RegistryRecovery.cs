@@ -209,7 +209,8 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
 
     /// <summary>The identity of a registry that supersedes these incarnations, and all others that this manager has heard of.</summary>
     public StoreIdentity NextAfter(params long[] incarnations) => new(Self.ClusterId, StoreIdentity.Next(
-        Enumerable.Max([.. incarnations, node.Committed.Incarnation, manager.Others.NewestElsewhere, manager.Others.NewerSeen?.Incarnation ?? 0]),
+        Enumerable.Max([.. incarnations, node.Committed.Incarnation, manager.Others.NewestElsewhere, manager.Others.NewerSeen?.Incarnation
+            ?? 0]),
         host.Time.GetUtcNow()));
 
     /// <summary>A new etcd needs a valid certificate. Renewal, which keeps trying, gets the CA key from what is being restored.</summary>

@@ -404,7 +404,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
     {
         var (record, _) = await ReadAuthorityAsync(CancellationToken.None);
         if (_parsed is { } same && (same.Phase, same.Pem) == (record.Phase, record.TrustPem))
-            return same;
+            return same with { };
         var authorities = TrustBundle.Parse(record.TrustPem);
         return _parsed = new(record.Phase, record.TrustPem, TrustBundle.Hash(authorities), TrustBundle.Fingerprint(authorities[0]));
     }

@@ -235,7 +235,7 @@ internal static class EndpointPlans
 
     /// <summary>MACs follow from IPv4 addresses one to one; from IPv6 addresses only nearly, and others are people's choice, so those are
     /// claimed.</summary>
-    private static bool IsClaimed(Network network, Endpoint endpoint) => network.Subnet4 is null || HasOwnMac(endpoint);
+    public static bool IsClaimed(Network network, Endpoint endpoint) => network.Subnet4 is null || HasOwnMac(endpoint);
 
     /// <summary>Whether the user chose the endpoint's MAC.</summary>
     public static bool HasOwnMac(Endpoint endpoint) =>

@@ -84,7 +84,8 @@ internal static class RecoveryCommands
     public static Command Converge(Shell shell)
     {
         var keep = new Option<bool>("--keep") { Description = "Keep the managers' cluster state. The other nodes save their copies." };
-        var take = Inputs.Text("--take", "Replace the managers' cluster state with this node's copy. A backup is saved first.", "NODE");
+        var take = Inputs.Text("--take",
+            "Replace the managers' cluster state with this node's copy. A backup is saved first. Required unless --keep is given.", "NODE");
         var dryRun = new Option<bool>("--dry-run") { Description = "List what the choice would change, and change nothing." };
         var command = new CliCommand("converge",
             "Choose between the managers' cluster state and a node's copy, when 'overlaynet status' says that they have diverged.",

@@ -18,6 +18,10 @@ public sealed class DivergenceTests
 
     private static readonly RegistryCopy Now = new(new(5, 3), "now") { Secrets = "tokens" }, Later = new(new(2, 11, "a."), "other");
 
+    // For a fixture, whose registry has incarnation 1.
+    private static readonly RegistryCopy Lost = new(new(0, 11), "other");
+    private static readonly VipCreateRequest Front = new() { Name = "front", Vrid = 1, Interface = "eth0", Addresses = ["192.0.2.100/24"] };
+
     [Theory]
     [InlineData(2, 10, "a", "other", null, "Earlier")]
     [InlineData(1, 99, "b", "other", null, "Earlier")]
@@ -58,11 +62,11 @@ public sealed class DivergenceTests
         await using var f = await RecoveredAsync();
         await f.NetworkAsync();
 
-        Assert.Equal(CopyVerdict.Diverged, await f.Registry.Divergence.JudgeAsync(RegistryFixture.Node(node), Later, default));
+        Assert.Equal(CopyVerdict.Diverged, await f.Registry.Divergence.JudgeAsync(RegistryFixture.Node(node), Lost, default));
 
         Assert.Equal(ErrorCodes.Diverged, (await Assert.ThrowsAsync<RegistryException>(() => f.EndpointAsync("early"))).Error.Code);
         await (how == "keep" ? f.Registry.Divergence.KeepAsync("local", default) : f.Registry.Nodes.RemoveAsync($"n{node}", force: true));
-        Assert.NotEqual(CopyVerdict.Diverged, await f.Registry.Divergence.JudgeAsync(RegistryFixture.Node(node), Later, default));
+        Assert.NotEqual(CopyVerdict.Diverged, await f.Registry.Divergence.JudgeAsync(RegistryFixture.Node(node), Lost, default));
         Assert.False(f.Registry.HasDiverged());
         await f.EndpointAsync("late");
     }
@@ -75,10 +79,9 @@ public sealed class DivergenceTests
         VipLeaseOutcome? outcome)
     {
         await using var f = await RecoveredAsync(nodes: 3);
-        await f.Registry.Vips.CreateAsync(new VipCreateRequest { Name = "old", Vrid = 1, Interface = "eth0",
-            Addresses = ["192.0.2.100/24"] });
-        await f.Registry.Divergence.JudgeAsync(RegistryFixture.Node(2), Later with { Position = new(2, 12) }, default);
-        await f.Registry.Divergence.JudgeAsync(RegistryFixture.Node(3), Later with { Configuration = "older" }, default);
+        await f.Registry.Vips.CreateAsync(Front);
+        await f.Registry.Divergence.JudgeAsync(RegistryFixture.Node(2), Lost with { Position = new(0, 12) }, default);
+        await f.Registry.Divergence.JudgeAsync(RegistryFixture.Node(3), Lost with { Configuration = "older" }, default);
 
         var commit = f.Registry.VipLeases.CommitAsync("0123456789ab", new VipLeaseCommit
         {
@@ -111,7 +114,7 @@ public sealed class DivergenceTests
         await f.Registry.Networks.RemoveAsync("gone");
         await f.Registry.Nodes.SetRoleAsync("n2", NodeRole.Manager);
 
-        var report = DivergenceReport.Of(RegistryFixture.Node(2), Later);
+        var report = DivergenceReport.Of(RegistryFixture.Node(2), Lost);
         var finding = DivergenceFindings.Of(new([report], report, ClusterConfiguration.Compare(f.Registry.Current, before)));
         Assert.EndsWith("only n2 has network new; only the managers have network gone; the settings differ for node n2", finding.Message);
         Assert.Matches("'overlaynet converge --keep'.*run: overlaynet converge --take n2$", finding.Remedy);
@@ -125,8 +128,7 @@ public sealed class DivergenceTests
         await f.NetworkAsync(subnet: "10.1.0.0/24", subnet6: "fd00:1::/64");
         await f.ServiceAsync(ports: "8080:80");
         await f.EndpointAsync("web1", node: 2, service: "web");
-        await f.Registry.Vips.CreateAsync(new VipCreateRequest { Name = "front", Vrid = 1, Interface = "eth0",
-            Addresses = ["192.0.2.100/24"] });
+        await f.Registry.Vips.CreateAsync(Front);
         // These keys only make concurrent transactions conflict, or say where the search for a free address goes on.
         string[] hints = [Keys.Subnets, Keys.AllPublished, Keys.Managers, "idx/node-members/", "idx/service-members/",
             Keys.AllocationPrefix];
@@ -148,10 +150,9 @@ public sealed class DivergenceTests
     public void A_recovery_is_refused_beside_a_majority_or_a_newer_manager(bool serves, bool rolledBack, int generation, int revision,
         string? code)
     {
-        var other = new ManagersView { Node = "n2", Position = new(generation, revision), Serving = serves, RolledBack = rolledBack,
-            HasData = true };
+        var other = new ManagersView { Node = "n2", Position = new(generation, revision), Serving = serves, HasData = true };
 
-        var error = Record.Exception(() => NewerManager.RefuseRecovery([other], new RegistryPosition(2, 10)));
+        var error = Record.Exception(() => NewerManager.RefuseRecovery([other with { RolledBack = rolledBack }], new(2, 10)));
 
         Assert.Equal(code, (error as RegistryException)?.Error.Code);
     }
@@ -159,7 +160,8 @@ public sealed class DivergenceTests
     private static async Task<RegistryFixture> RecoveredAsync(int nodes = 2)
     {
         var f = await RegistryFixture.StartAsync(nodes);
-        await f.Store.CommitAsync(new Transaction { Puts = [Recovered.ToPut()] });
+        var lineage = new Lineage().Then(new(1, new HistorySummary(0, 10, new Dictionary<string, long>())));
+        await f.Store.CommitAsync(new Transaction { Puts = [lineage.ToPut()] });
         await Eventually.True(() => f.Registry.Replica.State.Lineage.Starts.Count > 0);
         return f;
     }
