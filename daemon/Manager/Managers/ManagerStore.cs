@@ -21,8 +21,7 @@ internal sealed record MemberPlan(IReadOnlyCollection<string> Peers, bool IsCont
 /// </summary>
 internal sealed class ManagerStore : IAsyncDisposable
 {
-    private static readonly TimeSpan GatePoll = TimeSpan.FromMilliseconds(200), MaxUnconfirmed = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan RereadAfter = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan GatePoll = TimeSpan.FromMilliseconds(200);
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
     private readonly ManagerHost _host;
@@ -30,6 +29,7 @@ internal sealed class ManagerStore : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly StoreFiles _files;
     private readonly LocalMember _member;
+    private readonly StoreReader _reader;
     private readonly EtcdUpkeep _upkeep;
     private readonly StoreReplacement _replacement;
     private readonly SemaphoreSlim _gate = new(1, 1);
@@ -40,11 +40,8 @@ internal sealed class ManagerStore : IAsyncDisposable
     // Ends an attempt to open the store, which can hold the gate for long.
     private volatile CancellationTokenSource _attempt = new();
 
-    // The last attempt to read the member's data from the disk, if it failed.
-    private volatile FailedRead? _failedRead;
-
     // What this manager offers to give up, from its first attempt to join until it runs its own store again.
-    private volatile Offer? _offer;
+    private volatile StoreOffer? _offer;
 
     public ManagerStore(DaemonOptions options, IdentityHolder identity, ManagerHost host, IOtherManagers others)
     {
@@ -52,6 +49,7 @@ internal sealed class ManagerStore : IAsyncDisposable
         _logger = host.Loggers.CreateLogger<ManagerStore>();
         _files = new StoreFiles(options.State);
         _member = new LocalMember(options, identity, host, _logger);
+        _reader = new StoreReader(_files, _member, identity, host, _logger);
         _upkeep = new EtcdUpkeep(options, _member, host.Time, _logger);
         Archive = new StoreArchive(options.State, host.Time, _logger);
         _replacement = new StoreReplacement(_files, _member, Archive, host, _logger);
@@ -81,7 +79,7 @@ internal sealed class ManagerStore : IAsyncDisposable
 
     /// <summary>This manager's etcd member has served before, and its data is neither missing nor damaged.</summary>
     public bool HasData => Record is { Incarnation: > 0 } record && !_member.IsDataMissing(record) && !_state.KeepsCrashing
-        && (Switch is not null || record.DataDirectory != _failedRead?.DataDirectory);
+        && (Switch is not null || !_reader.HasFailed(record));
 
     /// <inheritdoc cref="StoreFiles.Exist"/>
     public bool HasFiles => _files.Exist;
@@ -225,16 +223,15 @@ internal sealed class ManagerStore : IAsyncDisposable
     /// <exception cref="RegistryStoreException">Nothing can be read.</exception>
     public async Task<BackupFile> ExportAsync(CancellationToken cancel, bool isPolled = false)
     {
-        if (Switch is not null && await ExportOpenAsync(cancel) is { } open)
+        if (Switch is not null && await _reader.ReadOpenAsync(cancel) is { } open)
             return open;
         if (Record is not { } record || !Directory.Exists(_member.DataPath(record)) || _member.IsDataMissing(record))
             throw new RegistryStoreException("this manager has no local copy of the cluster state");
-        if (isPolled && _failedRead is { } failed && failed.DataDirectory == record.DataDirectory
-            && _host.Time.GetElapsedTime(failed.At) < RereadAfter)
-            throw new RegistryStoreException(failed.Reason);
+        if (isPolled)
+            _reader.ThrowIfJustFailed(record);
         // A member that has been started without a majority serves nobody.
         using var turn = await TakeOverAsync(cancel);
-        return await ReadOwnAsync(cancel);
+        return await _reader.ReadOwnAsync(cancel);
     }
 
     /// <inheritdoc cref="StoreReplacement.ReplaceAsync"/>
@@ -278,7 +275,7 @@ internal sealed class ManagerStore : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
-        // etcd goes on: the daemon's successor adopts it, and the others keep their majority meanwhile.
+        // etcd keeps running: the daemon's successor adopts it, and the others keep their majority meanwhile.
         if (Switch is not null)
             await Switch.DisposeAsync();
     }
@@ -306,7 +303,7 @@ internal sealed class ManagerStore : IAsyncDisposable
             IsRunning = record is not null && Process.IsRunning,
             HasCrashed = _member.HasExited && !Process.ExitReason.Contains("bind:", StringComparison.Ordinal),
             IsDataMissing = record is not null && !Process.IsRunning && _member.IsDataMissing(record),
-            HasQuorum = Switch?.SinceConfirmed < MaxUnconfirmed,
+            HasQuorum = Switch?.SinceConfirmed < StoreReader.MaxUnconfirmed,
             IsSuperseded = generation > 0 && _others.NewestElsewhere > generation,
             IsContradicted = plan.IsContradicted,
             OthersServe = _others.Serve,
@@ -371,7 +368,7 @@ internal sealed class ManagerStore : IAsyncDisposable
         await _member.StopAsync();
         // A member that has never served has nothing but a partial copy of the others' data.
         var hasServed = Record is not { Incarnation: 0 } && HasFiles;
-        var offer = _offer ??= hasServed ? await TryReadOfferAsync(cancel) : null;
+        var offer = _offer ??= hasServed ? await _reader.TryReadOfferAsync(AsOpened, cancel) : null;
         StoreJoinResponse answer;
         try
         {
@@ -398,7 +395,7 @@ internal sealed class ManagerStore : IAsyncDisposable
             StoreLog.Rebuilding(_logger);
             // SQLite has stayed open since the offer was read.
             var data = Record is null ? null : offer?.Data;
-            if (!await Archive.TrySaveAsync("rebuild", async () => data ?? await ReadOwnAsync(cancel)))
+            if (!await Archive.TrySaveAsync("rebuild", async () => data ?? await _reader.ReadOwnAsync(cancel)))
                 Archive.KeepFiles(_files.Patterns);
         }
         (_offer, AsOpened) = (null, null);
@@ -406,21 +403,6 @@ internal sealed class ManagerStore : IAsyncDisposable
         _member.RemoveData(except: Record);
         _files.RemoveDatabase();
         return new StoreInput.Joined();
-    }
-
-    /// <returns>Null: the data is missing or damaged.</returns>
-    private async Task<Offer?> TryReadOfferAsync(CancellationToken cancel)
-    {
-        try
-        {
-            var data = await ReadOwnAsync(cancel);
-            var description = data.Describe();
-            return new(data, AsOpened?.Digest == description.Digest ? AsOpened : description);
-        }
-        catch (Exception e) when (e is RegistryStoreException or InvalidDataException or System.Text.Json.JsonException)
-        {
-            return null;
-        }
     }
 
     private void NoteDamage(string damage)
@@ -468,60 +450,6 @@ internal sealed class ManagerStore : IAsyncDisposable
             _files.Commit(record with { Incarnation = store.Identity.Incarnation });
     }
 
-    /// <returns>Null: the open store cannot be read.</returns>
-    private async Task<BackupFile?> ExportOpenAsync(CancellationToken cancel)
-    {
-        var store = Switch!.Current;
-        try
-        {
-            if (store.SinceConfirmed <= MaxUnconfirmed)
-                return await ReadAsync(store, cancel);
-        }
-        catch (Exception e) when (e is RegistryStoreException or ObjectDisposedException && store != Switch.Current)
-        {
-            // This manager has rejoined the others meanwhile.
-            return await ExportOpenAsync(cancel);
-        }
-        catch (RegistryStoreException e)
-        {
-            StoreLog.Stale(_logger, e.Message);
-        }
-        try
-        {
-            return await _member.ReadRunningAsync(cancel);
-        }
-        catch (RegistryStoreException e)
-        {
-            StoreLog.Stale(_logger, e.Message);
-            return null;
-        }
-    }
-
-    private async Task<BackupFile> ReadAsync(IRegistryStore store, CancellationToken cancel) =>
-        BackupFile.Of(store.Identity, await store.RangeAsync("", cancel: cancel), Self.NodeName, confirmed: true, _host.Time.GetUtcNow());
-
-    /// <summary>Stops the member and reads what is on this host's disk. The caller holds the gate.</summary>
-    /// <exception cref="RegistryStoreException">It is missing or damaged.</exception>
-    private async Task<BackupFile> ReadOwnAsync(CancellationToken cancel)
-    {
-        if (Record is not { } record || _member.IsDataMissing(record))
-            return Record is null && _files.Database is { } database ? await ReadAsync(database, cancel)
-                : throw new RegistryStoreException(_files.Damage ?? "this manager has no complete copy of the cluster state");
-        // A missing or outdated etcd says nothing about the data.
-        await Process.RequireAsync();
-        await _member.StopAsync();
-        try
-        {
-            _failedRead = null;
-            return await Process.ReadAsync(record, cancel);
-        }
-        catch (RegistryStoreException e)
-        {
-            _failedRead = new FailedRead(record.DataDirectory, e.Message, _host.Time.GetTimestamp());
-            throw;
-        }
-    }
-
     /// <summary>Takes the gate, ahead of the next round of supervision.</summary>
     private async Task<Turn> TakeOverAsync(CancellationToken cancel)
     {
@@ -530,10 +458,6 @@ internal sealed class ManagerStore : IAsyncDisposable
         await turn;
         return new Turn(_gate);
     }
-
-    private sealed record Offer(BackupFile Data, RegistryCopy Description);
-
-    private sealed record FailedRead(string DataDirectory, string Reason, long At);
 
     private readonly struct Turn(SemaphoreSlim gate) : IDisposable
     {

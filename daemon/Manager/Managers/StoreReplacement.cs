@@ -12,7 +12,7 @@ internal sealed record NextRegistry(StoreIdentity Identity, IReadOnlyList<Put> C
 
 /// <summary>
 /// Puts a new store in the place of this manager's. When that fails with a <see cref="RegistryStoreException"/> or an
-/// <see cref="IOException"/>, the old store goes on. Not for concurrent use.
+/// <see cref="IOException"/>, the old store stays in use. Not for concurrent use.
 /// </summary>
 internal sealed class StoreReplacement(StoreFiles files, LocalMember member, StoreArchive archive, ManagerHost host, ILogger logger)
 {
@@ -210,7 +210,7 @@ internal sealed class StoreReplacement(StoreFiles files, LocalMember member, Sto
         }
         finally
         {
-            // Whichever is there: the new one, or the old one that goes on.
+            // Whichever is there: the new one, or the old one that stays in use.
             await files.UseAsync(await OpenDatabaseAsync());
         }
         next.Step("switched to the new database; all nodes reload the cluster state");

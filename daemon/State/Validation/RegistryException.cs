@@ -102,7 +102,7 @@ internal static class Refuse
     public static RegistryException Diverged(string manager) => new(StatusCodes.Status409Conflict, new ErrorBody
     {
         Code = ErrorCodes.Diverged,
-        Message = "this node's cluster state has changes that the managers lack, so it goes on serving its own",
+        Message = "this node's cluster state has changes that the managers lack, so it keeps serving its own",
         Field = "registry",
         Remedy = $"'overlaynet status' on {manager} lists the differences, and the commands that choose one of the two",
     });

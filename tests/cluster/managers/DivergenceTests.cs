@@ -18,7 +18,7 @@ public sealed class DivergenceTests
         manager.Cli("vip", "create", "--address", "192.0.2.100/24", "--vrid", "51", "--interface", "eth0", "--priority", "node2=150",
             "front");
         UntilServed();
-        Assert.Equal(1, manager.TryCli("converge", "--keep").Code);
+        Assert.Contains("no node reports", manager.TryCli("converge", "--keep").Error, StringComparison.Ordinal);
 
         RollBack(manager);
 

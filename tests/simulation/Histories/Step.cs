@@ -45,7 +45,7 @@ internal enum StepKind
 /// <summary>One step of a history. One that does not fit the cluster at its time does nothing, so any steps can be left out.</summary>
 /// <param name="Target">Chooses the host, among those for which the step makes sense.</param>
 /// <param name="Choice">Chooses whatever else the step needs.</param>
-/// <param name="Seconds">The time until the next step. A command goes on in the background if it takes longer.</param>
+/// <param name="Seconds">The time until the next step. A command continues in the background if it takes longer.</param>
 internal sealed record Step(StepKind Kind, int Target, int Choice, double Seconds);
 
 /// <param name="Managers">The first hosts are managers, and the others workers.</param>

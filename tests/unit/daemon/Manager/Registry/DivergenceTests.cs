@@ -129,7 +129,7 @@ public sealed class DivergenceTests
         await f.ServiceAsync(ports: "8080:80");
         await f.EndpointAsync("web1", node: 2, service: "web");
         await f.Registry.Vips.CreateAsync(Front);
-        // These keys only make concurrent transactions conflict, or say where the search for a free address goes on.
+        // These keys only make concurrent transactions conflict, or say where the search for a free address continues.
         string[] hints = [Keys.Subnets, Keys.AllPublished, Keys.Managers, "idx/node-members/", "idx/service-members/",
             Keys.AllocationPrefix];
 
