@@ -187,7 +187,7 @@ public sealed class PeeredRecoveryTests
         manager.Boot();
 
         Assert.NotEqual(0, other.TryCli("network", "create", "--dc", "dc1", "intruder").Code);
-        UntilStatus(manager, "only the managers have peer dc2");
+        UntilStatus(manager, "only the managers have service web-dc2, peer dc2");
         Assert.NotEqual(0, other.TryCli("network", "create", "--dc", "dc1", "intruder").Code);
         Keep(manager);
         UntilStatus(manager, "stays removed");
