@@ -95,8 +95,7 @@ public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
 
     public Task<bool> ConfirmAsync(CancellationToken cancel) => Replica.ConfirmAsync(cancel);
 
-    public bool HasDiverged(string? nodeId = null) =>
-        nodeId is null ? !Replica.State.Diverged.IsEmpty : Replica.State.Diverged.ContainsKey(Keys.Diverged(nodeId, isStore: false));
+    public bool HasDiverged(string? nodeId = null) => Divergence.Has(nodeId);
 
     public bool WasNodeRemoved(string nodeId) => Nodes.WasRemoved(nodeId);
 

@@ -9,7 +9,9 @@ namespace OverlayNet.Daemon.Registry;
 internal sealed class DivergenceRegistry(RegistryCore core)
 {
     /// <inheritdoc cref="DivergenceReport.InOrder"/>
-    public IReadOnlyList<DivergenceReport> Reports => [.. DivergenceReport.InOrder(core.Replica.State.Diverged.Values)];
+    public IReadOnlyList<DivergenceReport> Reports => [.. DivergenceReport.InOrder(Read(state => state.Diverged).Values)];
+
+    public Lineage Lineage => Read(state => state.Lineage);
 
     /// <param name="content">Has at least the keys with <see cref="Keys.SecretPrefix"/>.</param>
     public static RegistryCopy Describe(Snapshot registry, IEnumerable<Put> content) =>
@@ -18,6 +20,10 @@ internal sealed class DivergenceRegistry(RegistryCore core)
             Secrets = ClusterConfiguration.Digest(content.Where(put => put.Key.StartsWith(Keys.SecretPrefix, StringComparison.Ordinal))
                 .OrderBy(put => put.Key, StringComparer.Ordinal).Select(put => Encoding.UTF8.GetString(put.Value.Span))),
         };
+
+    /// <inheritdoc cref="IServedRegistry.HasDiverged"/>
+    public bool Has(string? nodeId) =>
+        Read(state => nodeId is null ? !state.Diverged.IsEmpty : state.Diverged.ContainsKey(Keys.Diverged(nodeId, isStore: false)));
 
     /// <summary>This registry, as another manager would compare it with its own.</summary>
     /// <exception cref="RegistryException">503: the store does not answer.</exception>
@@ -39,8 +45,8 @@ internal sealed class DivergenceRegistry(RegistryCore core)
     /// <param name="copy">Null: the node's store cannot be read.</param>
     public async Task<CopyVerdict> JudgeAsync(Node node, RegistryCopy? copy, CancellationToken cancel)
     {
-        var (state, key) = (core.Replica.State, Keys.Diverged(node.Id, copy?.IsStore ?? true));
-        if (!state.Diverged.ContainsKey(key) && (copy is null || !state.Lineage.Lacks(copy.Position)))
+        var key = Keys.Diverged(node.Id, copy?.IsStore ?? true);
+        if (!Read(state => state.Diverged.ContainsKey(key) || (copy is not null && state.Lineage.Lacks(copy.Position))))
             return CopyVerdict.Earlier;
         var own = copy is { IsStore: true } ? await DescribeAsync(cancel)
             : new(core.Current.Position, ClusterConfiguration.DigestOf(core.Current));
@@ -100,5 +106,12 @@ internal sealed class DivergenceRegistry(RegistryCore core)
         foreach (var key in draft.State.Diverged.Keys.Concat(sets.Select(Keys.Lease)).Take(Draft.MaxChunk))
             draft.Release(key);
         return !draft.IsEmpty;
+    }
+
+    // The state is empty for a moment while the store is read again.
+    private T Read<T>(Func<RegistryState, T> read)
+    {
+        lock (core.Replica.Gate)
+            return read(core.Replica.State);
     }
 }
