@@ -314,12 +314,12 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         var voters = others.Count + 1;
         if (Store.IsWorking)
             throw NewerManager.MajorityLives();
+        NewerManager.RefuseRecovery([.. ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel))], Snapshot.Position);
         if ((reachable.Count + 1) * 2 > voters && !manager.IsStuck)
             throw Refuse.Conflict("majority-lives", "registry", null,
                 $"{reachable.Count + 1} of {voters} managers are reachable (this manager and " +
                     $"{string.Join(", ", reachable.Select(n => n.Name))}), which is a majority; they elect a leader automatically",
                 "wait a few seconds, then check with 'overlaynet node ls --managers'");
-        NewerManager.RefuseRecovery([.. ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel))], Snapshot.Position);
         var unsaid = others.Except(reachable).Where(n => !request.Destroyed.Contains(n.Name)).Select(n => n.Name).ToList();
         if (unsaid.Count > 0)
             throw Refuse.Conflict("say-destroyed", "destroyed", string.Join(", ", unsaid),
