@@ -97,8 +97,16 @@ internal sealed class LogEntry
             if (operation.RequestPut is { } put)
             {
                 var created = Find(put.Key)?.CreateRevision ?? Revision + 1;
-                events.Add(new Event { Kv = new() { Key = put.Key, Value = put.Value, CreateRevision = created,
-                    ModRevision = Revision + 1 } });
+                events.Add(new Event
+                {
+                    Kv = new()
+                    {
+                        Key = put.Key,
+                        Value = put.Value,
+                        CreateRevision = created,
+                        ModRevision = Revision + 1
+                    }
+                });
             }
             if (operation.RequestDeleteRange is { } delete)
                 events.AddRange(Between(delete.Key, delete.RangeEnd).Select(gone =>
