@@ -29,8 +29,9 @@ internal sealed class DivergedCopies(string nodeId, IManagersNode own, INodeTran
         var fetched = new Dictionary<string, Fetched>();
         foreach (var reports in Groups(registry).Take(MaxHistories))
         {
-            foreach (var report in reports.OrderByDescending(one => _fetched.ContainsKey(KeyOf(one))).Take(MaxSources)
-                .Where(one => !IsSilent(registry, one)))
+            // A store also has the revocations of tokens, so it takes the place of a node's copy.
+            foreach (var report in reports.Where(one => !IsSilent(registry, one))
+                .OrderByDescending(one => (one.Copy.IsStore, _fetched.ContainsKey(KeyOf(one)))).Take(MaxSources))
             {
                 if ((_fetched.GetValueOrDefault(KeyOf(report)) ?? await TryFetchAsync(report, stop)) is not { } copy)
                     continue;

@@ -262,9 +262,14 @@ public sealed class PeeredRecoveryTests
         Converge(manager, nodes);
 
         if (loss == "restore")
+        {
             manager.Cli("restore", "--force", backup);
+        }
         else
+        {
             RollBack(manager);
+            Keep(manager);
+        }
 
         Converge(manager, nodes);
         Assert.Null(manager.CliJson("service", "inspect", "web")[0]!["peering"]);
