@@ -17,7 +17,7 @@ internal static class Program
         """;
 
     private const int Steps = 100;
-    private static string s_directory = "";
+    private static string _directory = "";
 
     public static int Main(string[] args)
     {
@@ -25,7 +25,7 @@ internal static class Program
         // Otherwise every identity that is loaded has OpenSSL parse the machine's CAs.
         Environment.SetEnvironmentVariable("SSL_CERT_FILE", "/dev/null");
         Environment.SetEnvironmentVariable("SSL_CERT_DIR", "/nonexistent");
-        s_directory = Path.Combine(Directory.Exists("/dev/shm") ? "/dev/shm" : Path.GetTempPath(), $"overlaynet-{Guid.NewGuid():N}");
+        _directory = Path.Combine(Directory.Exists("/dev/shm") ? "/dev/shm" : Path.GetTempPath(), $"overlaynet-{Guid.NewGuid():N}");
         return Task.Run(() => RunAsync(args)).GetAwaiter().GetResult();
     }
 
@@ -57,7 +57,7 @@ internal static class Program
     {
         var history = HistoryGenerator.Generate(seed, Steps);
         return HistoryRun.RunAsync(kept is null ? history : history with { Steps = [.. kept.Select(step => history.Steps[step])] },
-            s_directory, isTraced);
+            _directory, isTraced);
     }
 
     private static async Task<int> RunAllAsync(IEnumerable<int> seeds)

@@ -21,8 +21,7 @@ internal static class DivergenceFindings
             .. List("only the managers have", difference.OnlyInSecond),
             .. List("the settings differ for", difference.Changed),
         ];
-        var differences = string.Join("; ", lists.DefaultIfEmpty("the join tokens or the CA differ"));
-        return DoctorChecks.RecoveryDiverged.Found(nodes, $"{problem}; {differences}", null,
+        return DoctorChecks.RecoveryDiverged.Found(nodes, string.Join("; ", [problem, .. lists]), null,
             $"to keep the managers' state, use 'overlaynet converge --keep'; to take the other, run: overlaynet converge --take {source}");
     }
 

@@ -20,6 +20,7 @@ internal sealed class DivergedCopies(string nodeId, IManagersNode own, INodeTran
     private const int MaxHistories = 3, MaxSources = 3;
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1), FetchTimeout = TimeSpan.FromSeconds(20);
     private volatile Dictionary<string, Fetched> _fetched = [];
+    private volatile string? _ownSecrets;
 
     private sealed record Fetched(Snapshot Registry, BackupFile? Store);
 
@@ -39,6 +40,8 @@ internal sealed class DivergedCopies(string nodeId, IManagersNode own, INodeTran
                 break;
             }
         }
+        if (fetched.Values.Any(copy => copy.Store is not null))
+            _ownSecrets = await TryReadSecretsAsync(registry, stop) ?? _ownSecrets;
         _fetched = fetched;
     });
 
@@ -47,7 +50,7 @@ internal sealed class DivergedCopies(string nodeId, IManagersNode own, INodeTran
         from reports in Groups(registry)
         let source = reports.Find(report => _fetched.ContainsKey(KeyOf(report)))
         let copy = source is null ? null : _fetched.GetValueOrDefault(KeyOf(source))
-        select new OtherHistory(reports, source, copy is null ? null : ClusterConfiguration.Compare(copy.Registry, registry.Current));
+        select new OtherHistory(reports, source, copy is null ? null : Compare(source!, copy, registry.Current));
 
     /// <returns>The copy, and the store too if the report is about one.</returns>
     /// <exception cref="RegistryException">503: the node does not show it.</exception>
@@ -78,6 +81,27 @@ internal sealed class DivergedCopies(string nodeId, IManagersNode own, INodeTran
     private static bool IsSilent(ClusterRegistry registry, DivergenceReport report) => report.Copy.Configuration is null
         || (registry.Current.Nodes.GetValueOrDefault(report.NodeId) is { Unadmitted: false } && !report.Copy.IsStore
             && registry.Heartbeats.Silence(report.NodeId) > FetchTimeout);
+
+    private static async Task<string?> TryReadSecretsAsync(ClusterRegistry registry, CancellationToken cancel)
+    {
+        try
+        {
+            return (await registry.Divergence.DescribeAsync(cancel)).Secrets;
+        }
+        catch (RegistryException)
+        {
+            // Without a majority, 'status' lists no choice.
+            return null;
+        }
+    }
+
+    private ConfigurationDifference Compare(DivergenceReport source, Fetched copy, Snapshot registry)
+    {
+        var difference = ClusterConfiguration.Compare(copy.Registry, registry);
+        if (source.Copy.IsStore && source.Copy.Secrets != _ownSecrets)
+            difference.Changed.Insert(0, "the set of join tokens and CAs");
+        return difference;
+    }
 
     private async Task<Fetched?> TryFetchAsync(DivergenceReport report, CancellationToken cancel)
     {

@@ -100,6 +100,7 @@ public sealed class ExternalStoreTests
         Directory.Delete(data, recursive: true);
         Directory.Move($"{data}.saved", data);
         StartEtcd(cluster, pki);
+        Recovery.Keep(node);
         Recovery.UntilStatus(node, "the cluster state was rolled back");
         Recovery.Converge(node, [node]);
         Recovery.AssertUninterrupted(traffic);

@@ -227,6 +227,8 @@ public sealed class RestoreNewerStateTests
 
         reconnect();
         nodes[2].Boot();
+        UntilStatus(nodes[0], "differ for the set of join tokens");
+        Keep(nodes[0]);
 
         Converge(nodes[0], nodes);
         AssertUninterrupted(traffic);

@@ -8,7 +8,7 @@ namespace OverlayNet.Simulation.Time;
 internal static unsafe partial class Determinism
 {
     private const string Crypto = "libcrypto.so.3";
-    private static Random s_random = new(0);
+    private static Random _random = new(0);
 
     /// <summary>Call it first: hash codes decide the order of dictionaries, and those that exist already would be broken.</summary>
     public static void Install()
@@ -25,17 +25,17 @@ internal static unsafe partial class Determinism
     /// <summary>Seeds OpenSSL, and <see cref="Random.Shared"/> on this thread.</summary>
     public static void Seed(int seed)
     {
-        s_random = new Random(seed);
+        _random = new Random(seed);
         Random.Shared.Next();
         var generator = Random.Shared.GetType().GetField("t_random", BindingFlags.Static | BindingFlags.NonPublic)!.GetValue(null)!;
         foreach (var word in generator.GetType().GetFields(BindingFlags.Instance | BindingFlags.NonPublic))
-            word.SetValue(generator, (ulong)s_random.NextInt64());
+            word.SetValue(generator, (ulong)_random.NextInt64());
     }
 
     [UnmanagedCallersOnly]
     private static int Fill(byte* buffer, int length)
     {
-        s_random.NextBytes(new Span<byte>(buffer, length));
+        _random.NextBytes(new Span<byte>(buffer, length));
         return 1;
     }
 
