@@ -17,7 +17,9 @@ internal static class Program
         """;
 
     private const int Steps = 100;
+    private static readonly TimeSpan MaxRealTime = TimeSpan.FromSeconds(30);
     private static string _directory = "";
+    private static volatile History? _running;
 
     public static int Main(string[] args)
     {
@@ -26,7 +28,17 @@ internal static class Program
         Environment.SetEnvironmentVariable("SSL_CERT_FILE", "/dev/null");
         Environment.SetEnvironmentVariable("SSL_CERT_DIR", "/nonexistent");
         _directory = Path.Combine(Directory.Exists("/dev/shm") ? "/dev/shm" : Path.GetTempPath(), $"overlaynet-{Guid.NewGuid():N}");
-        return Task.Run(() => RunAsync(args)).GetAwaiter().GetResult();
+        var run = Task.Run(() => RunAsync(args));
+        // A loop that never waits holds up the clock and the pool's only thread, so only this thread can report it.
+        for (History? before = null; Task.WaitAny([run], MaxRealTime) < 0; before = _running)
+        {
+            if (!ReferenceEquals(before, _running))
+                continue;
+            Console.WriteLine($"seed {before?.Seed} violates progress: something repeats without waiting");
+            Directory.Delete(_directory, recursive: true);
+            return 1;
+        }
+        return run.GetAwaiter().GetResult();
     }
 
     private static async Task<int> RunAsync(string[] args)
@@ -56,8 +68,8 @@ internal static class Program
     private static Task<Outcome> RunAsync(int seed, IEnumerable<int>? kept = null, bool isTraced = false)
     {
         var history = HistoryGenerator.Generate(seed, Steps);
-        return HistoryRun.RunAsync(kept is null ? history : history with { Steps = [.. kept.Select(step => history.Steps[step])] },
-            _directory, isTraced);
+        _running = kept is null ? history : history with { Steps = [.. kept.Select(step => history.Steps[step])] };
+        return HistoryRun.RunAsync(_running, _directory, isTraced);
     }
 
     private static async Task<int> RunAllAsync(IEnumerable<int> seeds)

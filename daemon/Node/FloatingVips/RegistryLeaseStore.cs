@@ -28,6 +28,8 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
 
     private RegistryClient Client { get; } = client;
 
+    private TimeProvider Time => time;
+
     /// <param name="sources">Addresses that this node's advertisements for the set come from.</param>
     /// <param name="addresses">Addresses that it answers for as the holder.</param>
     public ILeaseStore For(string set, Func<IReadOnlyList<IPAddress>> sources, Func<IReadOnlyList<IPAddress>> addresses) =>
@@ -105,6 +107,7 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
     {
         private Action<LeaseReading>? _lease;
         private Action<LeaseBid>? _bid;
+        private (long Revision, long Incarnation)? _refusedGuard;
 
         public async Task<LeaseReading> ReadAsync(string vipSet, CancellationToken cancel) =>
             Reading(await store.Client.GetAsync(VipsApi.ReadLease.For(set), cancel));
@@ -120,6 +123,11 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
                 Sources = sources(),
                 Addresses = addresses(),
             }, cancel);
+            // The fence answers a conflict with a read and the next commit. If the lease was not the cause, that would never pause.
+            var isRepeated = answer.Outcome == VipLeaseOutcome.Conflict && _refusedGuard == (guardRevision, guardIncarnation);
+            _refusedGuard = answer.Outcome == VipLeaseOutcome.Conflict ? (guardRevision, guardIncarnation) : null;
+            if (isRepeated)
+                await Task.Delay(Retry, store.Time, cancel);
             return answer.Outcome switch
             {
                 VipLeaseOutcome.Committed => (Vip.Fence.CommitOutcome.Committed, answer.Revision),
