@@ -15,6 +15,9 @@ public static class ErrorCodes
     /// <summary>A node's copy has changes that the managers lack. The operator chooses with <c>overlaynet converge</c>.</summary>
     public const string Diverged = "diverged";
 
+    /// <summary>A manager's etcd data is an earlier state of the majority's, so it gets no new place.</summary>
+    public const string MemberIntact = "member-intact";
+
     /// <summary>The object does not match the request's If-Match, or the daemon cannot check that.</summary>
     public const string PreconditionFailed = "precondition-failed", UnsupportedPrecondition = "unsupported-precondition";
 

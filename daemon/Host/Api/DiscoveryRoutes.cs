@@ -55,7 +55,7 @@ internal static class DiscoveryRoutes
         return new ManagersView
         {
             Node = local.Membership.NodeName,
-            Position = known.Position,
+            Position = manager?.Position ?? known.Position,
             Managers = AddressBook.Of(known).Managers,
             Serving = manager is { IsWorking: true, StoreProblem: null },
             RolledBack = manager?.Registry?.IsRolledBack == true,

@@ -136,7 +136,7 @@ internal sealed class RecoveryFindings(
         var expired = Known.Managers.Where(node => directory.Recent.All.Any(one => one.HasExpired && one.UntrustedId == node.Id))
             .Select(node => node.Name).ToList();
         var views = ProbedNode.ViewsOf(directory.Recent.All).ToList();
-        var position = Known.Position;
+        var position = own.Position;
         var best = views.Where(view => view.HasData).Select(view => (view.Position.Incarnation, view.Position.Revision, view.Node))
             .Concat(own.Store.HasData ? [(position.Incarnation, position.Revision, Name)] : []).DefaultIfEmpty().Max().Item3;
         var backup = own.Backups.Newest;

@@ -21,7 +21,20 @@ internal sealed class EtcdDataReader(Membership self, TimeProvider time)
         await EtcdProgram.RequireAsync();
         if (Directory.Exists(copy))
             Directory.Delete(copy, recursive: true);
-        CopyDirectory(dataPath, copy);
+        FileOps.CreateDirectory(copy, FileOps.PrivateDirectory);
+        try
+        {
+            CopyDirectory(dataPath, copy);
+            return await ReadCopyAsync(copy, cancel);
+        }
+        finally
+        {
+            Directory.Delete(copy, recursive: true);
+        }
+    }
+
+    private async Task<BackupFile> ReadCopyAsync(string copy, CancellationToken cancel)
+    {
         using var scratch = new ScratchEtcd(copy, self.NodeId, time);
         var (client, peer) = (scratch.Place.ClientUrl, scratch.Place.PeerUrl);
         using var process = Launcher.Start(Tool.Etcd,
@@ -40,7 +53,6 @@ internal sealed class EtcdDataReader(Membership self, TimeProvider time)
         {
             process.Kill();
             await process.WaitForExitAsync(CancellationToken.None);
-            Directory.Delete(copy, recursive: true);
         }
     }
 
@@ -70,7 +82,6 @@ internal sealed class EtcdDataReader(Membership self, TimeProvider time)
 
     private static void CopyDirectory(string from, string to)
     {
-        FileOps.CreateDirectory(to, FileOps.PrivateDirectory);
         foreach (var directory in Directory.EnumerateDirectories(from, "*", SearchOption.AllDirectories))
             FileOps.CreateDirectory(Path.Combine(to, Path.GetRelativePath(from, directory)), FileOps.PrivateDirectory);
         foreach (var file in Directory.EnumerateFiles(from, "*", SearchOption.AllDirectories))

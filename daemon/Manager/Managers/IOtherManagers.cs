@@ -17,6 +17,9 @@ internal interface IOtherManagers
     /// <inheritdoc cref="Registry.ClusterRegistryOptions.IsSuperseded"/>
     bool IsSuperseded { get; }
 
+    /// <inheritdoc cref="StoreFacts.OthersCanJudge"/>
+    bool CanJudge { get; }
+
     /// <summary>Asks them for a place in their store.</summary>
     Task<StoreJoinResponse> JoinAsync(StoreJoinRequest request, CancellationToken cancel);
 }

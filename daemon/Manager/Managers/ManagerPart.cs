@@ -121,6 +121,9 @@ internal sealed class ManagerPart : IAsyncDisposable
     /// <summary>The registry, or the node's copy until that is open.</summary>
     public Snapshot Known => Registry?.Current ?? _node.Current;
 
+    /// <summary>How far this manager has come. While its store does not work, <see cref="Known"/> may be from another manager's.</summary>
+    public RegistryPosition Position => (IsWorking && StoreProblem is null ? null : Store.Position) ?? Known.Position;
+
     private string NodeId => _identity.Current.Membership.NodeId;
 
     /// <summary>Opens an embedded store before it returns; one of several managers comes up in the background, and the node serves its last
@@ -287,7 +290,7 @@ internal sealed class ManagerPart : IAsyncDisposable
             return;
         if (Store.IsExternal)
             await TryAsync(() => Compaction.RunAsync(etcd, stop));
-        else if (!await TryAsync(async () => _status = await etcd.Client.StatusAsync(new Uri(Store.Place.ClientUrl), stop)))
+        else if (!await TryAsync(async () => _status = await Store.StatusAsync(etcd, stop)))
             _status = null;
         _missedStatuses = _status is { Leader: not 0 } ? 0 : _missedStatuses + 1;
     }

@@ -3,6 +3,7 @@ using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
+using OverlayNet.Daemon.Registry.Store.Etcd.Wire;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
@@ -80,6 +81,9 @@ internal sealed class ManagerStore : IAsyncDisposable
     /// <summary>This manager's etcd member has served before, and its data is neither missing nor damaged.</summary>
     public bool HasData => Record is { Incarnation: > 0 } record && !_member.IsDataMissing(record) && !_state.KeepsCrashing
         && (Switch is not null || !_reader.HasFailed(record));
+
+    /// <inheritdoc cref="StoreReader.Position"/>
+    public RegistryPosition? Position => _reader.Position;
 
     /// <inheritdoc cref="StoreFiles.Exist"/>
     public bool HasFiles => _files.Exist;
@@ -175,6 +179,17 @@ internal sealed class ManagerStore : IAsyncDisposable
         {
             _gate.Release();
         }
+    }
+
+    /// <summary>Asks this manager's own member, which answers without a majority too.</summary>
+    /// <exception cref="RegistryStoreException">It does not answer.</exception>
+    public async Task<StatusResponse> StatusAsync(EtcdStore store, CancellationToken cancel)
+    {
+        var record = Record;
+        var status = await store.Client.StatusAsync(new Uri(Place.ClientUrl), cancel);
+        if (record is not null)
+            _reader.NoteRevision(record, status.Header.Revision);
+        return status;
     }
 
     /// <summary>Makes room for a manager: converts SQLite, removes what is in the way, adds it as a learner.</summary>
@@ -307,6 +322,7 @@ internal sealed class ManagerStore : IAsyncDisposable
             IsSuperseded = generation > 0 && _others.NewestElsewhere > generation,
             IsContradicted = plan.IsContradicted,
             OthersServe = _others.Serve,
+            OthersCanJudge = _others.CanJudge,
         };
     }
 
@@ -314,11 +330,21 @@ internal sealed class ManagerStore : IAsyncDisposable
     {
         StoreAction.Open => await OpenAsync(cancel),
         StoreAction.Maintain => await MaintainAsync(Etcd!, Record!, plan, cancel),
-        // New data would not help on a disk that takes no writes.
-        StoreAction.AskOthers => new StoreInput.Asked(
-            StateDisk.Problem(_options.State) is null ? (await AskOthersAsync(Record!, cancel)).Standing : Standing.Unknown),
+        StoreAction.AskOthers => await AskAsync(cancel),
+        StoreAction.Inspect => await InspectAsync(cancel),
         _ => await JoinAsync(onlyIfContradicted: action == StoreAction.JoinIfContradicted, cancel),
     };
+
+    // New data would not help on a disk that takes no writes.
+    private async Task<StoreInput> AskAsync(CancellationToken cancel) => new StoreInput.Asked(
+        StateDisk.Problem(_options.State) is null ? (await AskOthersAsync(Record!, cancel)).Standing : Standing.Unknown);
+
+    private async Task<StoreInput> InspectAsync(CancellationToken cancel)
+    {
+        var asked = AskAsync(cancel);
+        _offer = await _reader.TryReadOfferAsync(AsOpened, cancel);
+        return await asked;
+    }
 
     private async Task<StoreInput> OpenAsync(CancellationToken cancel)
     {
@@ -342,7 +368,7 @@ internal sealed class ManagerStore : IAsyncDisposable
         }
         if (_state.Phase == StorePhase.Troubled)
             await _member.StartAsync(record, cancel);
-        var status = await store.Client.StatusAsync(new Uri(Place.ClientUrl), cancel);
+        var status = await StatusAsync(store, cancel);
         Trouble = "";
         // Members are restarted one by one, and none while another is away.
         if (_member.HasOldTrust && plan.IsTurn() && (await EtcdMembers.ListAsync(store, cancel)).All(member => member.Reachable))
@@ -382,6 +408,10 @@ internal sealed class ManagerStore : IAsyncDisposable
                 Data = offer?.Description,
                 OnlyIfContradicted = onlyIfContradicted,
             }, cancel);
+        }
+        catch (RegistryException e) when (e.Error.Code == ErrorCodes.MemberIntact && !_state.Facts.IsRunning)
+        {
+            return new StoreInput.Intact();
         }
         catch (RegistryException e) when (e.Error.Code == ErrorCodes.Diverged || _state.Phase == StorePhase.Diverged)
         {

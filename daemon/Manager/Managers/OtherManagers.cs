@@ -38,6 +38,8 @@ internal sealed class OtherManagers(string clusterId, ManagerPeers peers, Manage
 
     public bool IsSuperseded => NewerSeen is not null || Newer is not null;
 
+    public bool CanJudge => known().Managers.Any() && !known().Managers.Any(EarlierReleases.IsRunBy);
+
     private ManagerStore Own => own();
 
     /// <summary>Remembers the <see cref="Newer"/> store. Call it about once a second.</summary>

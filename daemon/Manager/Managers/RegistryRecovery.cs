@@ -156,7 +156,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             // A manager that has just been cut off has a recent confirmation, although 'status' already reports its problem.
             if (manager.StoreProblem is not null)
             {
-                NewerManager.RefuseRestore(ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel)), Snapshot.Position,
+                NewerManager.RefuseRestore(ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel)), manager.Position,
                     hasMajority: false);
             }
             throw Refuse.Conflict("registry-works", "registry", null,
@@ -170,7 +170,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             && followed.Position.IsAfter(present.Position))
             present = followed;
         // The agent's cache has no tokens and no CA, so any manager that has data knows more.
-        var own = stored is null && !Store.HasData ? present.Position with { Revision = 0 } : present.Position;
+        var own = stored is null && !Store.HasData ? present.Position with { Revision = 0 } : manager.Position;
         var others = await directory.AskManagersAsync(cancel);
         NewerManager.RefuseRestore(ProbedNode.ViewsOf(others), own, Store.IsWorking);
         if (Array.Find(others, other => other.IsRenewedManager) is { } renewed)
@@ -314,7 +314,10 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         var voters = others.Count + 1;
         if (Store.IsWorking)
             throw NewerManager.MajorityLives();
-        NewerManager.RefuseRecovery([.. ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel))], Snapshot.Position);
+        // Reading the store shows its position.
+        if (Store is { Position: null, HasData: true })
+            await TryExportAsync(cancel);
+        NewerManager.RefuseRecovery([.. ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel))], manager.Position);
         if ((reachable.Count + 1) * 2 > voters && !manager.IsStuck)
             throw Refuse.Conflict("majority-lives", "registry", null,
                 $"{reachable.Count + 1} of {voters} managers are reachable (this manager and " +

@@ -56,8 +56,8 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
         if (verdict == CopyVerdict.Diverged)
             throw Refuse.Diverged(ManagerName(registry));
         if (verdict == CopyVerdict.Earlier && request.OnlyIfContradicted)
-            throw Refuse.Conflict("member-intact", "registry", null, "this manager's etcd data is intact, and only has to catch up",
-                "open the etcd ports between the managers");
+            throw Refuse.Conflict(ErrorCodes.MemberIntact, "registry", null,
+                "this manager's etcd data is intact, and only has to catch up", "open the etcd ports between the managers");
     }
 
     public void Notice(LostNode caller) => _lost[caller.Node.Id] = (caller, time.GetTimestamp());

@@ -7,7 +7,7 @@ namespace OverlayNet.Daemon.Managers;
 internal static class StoreMachine
 {
     private const int MaxHangs = 2;
-    private static readonly TimeSpan StableAfter = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan StableAfter = TimeSpan.FromSeconds(20), VerdictTimeout = TimeSpan.FromSeconds(20);
 
     public static (StoreState State, StoreAction Action) Step(StoreState state, StoreInput input) => input switch
     {
@@ -15,6 +15,7 @@ internal static class StoreMachine
         StoreInput.Asked(var standing) => Judge(state, standing),
         StoreInput.Joined => (new StoreState(), StoreAction.Open),
         StoreInput.Diverged => (state with { Phase = StorePhase.Diverged }, StoreAction.Wait),
+        StoreInput.Intact => (state with { Phase = StorePhase.Troubled, IsIntact = true }, StoreAction.Open),
         StoreInput.NotJoined when state.Phase == StorePhase.Diverged => (state, StoreAction.Wait),
         StoreInput.Working => (state with { Phase = StorePhase.Serving, Hangs = 0 }, StoreAction.Wait),
         StoreInput.Replaced => (new StoreState { Phase = StorePhase.Serving }, StoreAction.Wait),
@@ -35,6 +36,9 @@ internal static class StoreMachine
         _ when state.Phase == StorePhase.Diverged => Check(state with { Phase = StorePhase.Troubled }),
         { Kind: StoreKind.None } or { IsSuperseded: true } or { IsContradicted: true } => Join(state),
         { Kind: StoreKind.Embedded } => (state, StoreAction.Wait),
+        { IsOpen: false, IsDataMissing: false, Generation: > 0 } facts
+            when state.InspectedAt is null && (!facts.IsRunning || state.Phase == StorePhase.Troubled) =>
+            (state with { InspectedAt = facts.Now }, StoreAction.Inspect),
         _ when state.IsBroken || state.Phase == StorePhase.Troubled => (state, StoreAction.AskOthers),
         { IsOpen: true, HasQuorum: false } => (state, StoreAction.AskOthers),
         _ => Continue(state),
@@ -45,6 +49,10 @@ internal static class StoreMachine
     {
         if (standing == Standing.Removed || (state.IsBroken && standing != Standing.Unknown))
             return Join(state);
+        // Once it runs, etcd may overwrite data that the majority has lost, or mix it with theirs.
+        if (standing == Standing.Member && state is { IsIntact: false, Facts: { IsOpen: false, IsRunning: false, OthersCanJudge: true } }
+            && state.Facts.Now - state.InspectedAt < VerdictTimeout)
+            return (state with { Phase = StorePhase.Joining }, StoreAction.JoinIfContradicted);
         // A member whose log contradicts the majority's can hang at its start, but so does one behind a closed port.
         var hangs = standing == Standing.Member && state.Facts is { IsOpen: false, IsRunning: true, Generation: > 0 } ? state.Hangs + 1 : 0;
         return hangs < MaxHangs ? Continue(state with { Hangs = hangs })

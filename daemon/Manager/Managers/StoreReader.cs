@@ -16,6 +16,13 @@ internal sealed class StoreReader(StoreFiles files, LocalMember member, Identity
 
     private static readonly TimeSpan RereadAfter = TimeSpan.FromSeconds(30);
     private volatile FailedRead? _failedRead;
+    private volatile SeenRevision? _seen;
+
+    /// <summary>How far the data of this manager's own member has come; null: unknown.</summary>
+    public RegistryPosition? Position => _seen is { } seen && files.Record is { } record && record.DataDirectory == seen.DataDirectory
+        ? new(record.Incarnation, seen.Revision) : null;
+
+    public void NoteRevision(StoreRecord record, long revision) => _seen = new(record.DataDirectory, revision);
 
     /// <summary>Whether the last attempt to read this data from the disk has failed.</summary>
     public bool HasFailed(StoreRecord record) => record.DataDirectory == _failedRead?.DataDirectory;
@@ -69,7 +76,9 @@ internal sealed class StoreReader(StoreFiles files, LocalMember member, Identity
         try
         {
             _failedRead = null;
-            return await host.Etcd.ReadAsync(record, cancel);
+            var data = await host.Etcd.ReadAsync(record, cancel);
+            NoteRevision(record, data.Header.Revision);
+            return data;
         }
         catch (RegistryStoreException e)
         {
@@ -99,4 +108,6 @@ internal sealed class StoreReader(StoreFiles files, LocalMember member, Identity
             identity.Current.Membership.NodeName, confirmed: true, host.Time.GetUtcNow());
 
     private sealed record FailedRead(string DataDirectory, string Reason, long At);
+
+    private sealed record SeenRevision(string DataDirectory, long Revision);
 }

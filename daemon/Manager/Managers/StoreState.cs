@@ -38,6 +38,9 @@ internal enum StoreAction
     /// <summary>Find out this member's <see cref="Standing"/>.</summary>
     AskOthers,
 
+    /// <summary>The same, and read its data from the disk meanwhile.</summary>
+    Inspect,
+
     /// <summary>Become a new member of the other managers' store. The present data stays until they have agreed.</summary>
     Join,
 
@@ -72,6 +75,9 @@ internal sealed record StoreFacts
 
     /// <summary>Other managers have a majority without this one.</summary>
     public bool OthersServe { get; init; }
+
+    /// <summary>False if a manager runs an earlier release, which would rebuild a member that only asks about its data.</summary>
+    public bool OthersCanJudge { get; init; }
 }
 
 /// <summary>The whole state of the <see cref="StoreMachine"/>.</summary>
@@ -89,6 +95,12 @@ internal sealed record StoreState
     public int Hangs { get; init; }
     public TimeSpan? RunningSince { get; init; }
 
+    /// <summary>When the data of the member, which is not open yet, was read from the disk.</summary>
+    public TimeSpan? InspectedAt { get; init; }
+
+    /// <summary>The others have found that data to be an earlier state of theirs.</summary>
+    public bool IsIntact { get; init; }
+
     public bool KeepsCrashing => Crashes >= MaxCrashes;
 
     public bool IsBroken => Facts.IsDataMissing || (KeepsCrashing && !Facts.IsRunning);
@@ -105,6 +117,9 @@ internal abstract record StoreInput
 
     /// <summary>The others have refused a join, because this store has changes that they lack.</summary>
     public sealed record Diverged : StoreInput;
+
+    /// <inheritdoc cref="StoreState.IsIntact"/>
+    public sealed record Intact : StoreInput;
 
     /// <summary>They have not taken it in for another reason.</summary>
     public sealed record NotJoined : StoreInput;

@@ -40,6 +40,11 @@ internal sealed class Host(Lan lan, Machine machine, bool isTraced)
     /// <summary>The running containers by name, each with the endpoint that it was started with.</summary>
     public Dictionary<string, Endpoint> Containers { get; } = [];
 
+    /// <summary>Of the etcd data on its disk, whatever the daemon believes; null: it has none.</summary>
+    public RegistryPosition? StoredPosition =>
+        Daemon?.Manager?.Store.Record is { } record && Disk.Stores.GetValueOrDefault(record.DataDirectory) is { IsDamaged: false } data
+            ? new(record.Incarnation, data.Log.Revision) : null;
+
     /// <summary>Called with each daemon before it does anything.</summary>
     public event Action<SimulatedDaemon>? Starting;
 

@@ -62,9 +62,9 @@ internal sealed class Operator(World world)
         world.CommandAsync(manager, $"recover --destroyed {string.Join(' ', destroyed)}", async () =>
         {
             NoteSplit();
-            var position = manager.Daemon!.Manager!.Known.Position;
+            var position = manager.StoredPosition;
             var newer = NewerManagers(manager, position);
-            Ledger.Read(await manager.Daemon.Manager.Recovery.RecoverAsync(new RecoverRequest { Destroyed = destroyed }, default));
+            Ledger.Read(await manager.Daemon!.Manager!.Recovery.RecoverAsync(new RecoverRequest { Destroyed = destroyed }, default));
             if (newer.Intersect(NewerManagers(manager, position)).FirstOrDefault() is { } other)
                 world.Fail("recover", $"{manager.Name} recovers although it reaches {other.Self.NodeName}, which has newer data");
         });
@@ -142,13 +142,13 @@ internal sealed class Operator(World world)
         Ledger.Read(await run());
     });
 
-    private List<SimulatedDaemon> NewerManagers(Host asker, RegistryPosition position) =>
+    private List<SimulatedDaemon> NewerManagers(Host asker, RegistryPosition? position) =>
     [
         .. from host in world.Managers
            where host != asker && Lan.IsOpen(asker.Machine, host.Machine, Lan.ApiPort) && host.Daemon!.Manager!.Store.HasData
            where world.Lan.Accepts(asker.Machine.Identity!.Current, host.Machine.Identity!.Current, needsManager: true)
                && world.Lan.Accepts(host.Machine.Identity.Current, asker.Machine.Identity.Current, needsManager: false)
-           where host.Daemon!.Manager!.Known.Position.IsAfter(position)
+           where position is not null && host.StoredPosition?.IsAfter(position) == true
            select host.Daemon!,
     ];
 

@@ -15,6 +15,33 @@ public sealed class StoreMachineTests
         Assert.Equal(StoreAction.Maintain, Check(Member with { IsOpen = true, HasQuorum = true }));
     }
 
+    [Theory]
+    [InlineData(Standing.Member, true, StoreAction.JoinIfContradicted)]
+    [InlineData(Standing.Member, false, StoreAction.Open)]
+    [InlineData(Standing.Unknown, true, StoreAction.Open)]
+    internal void A_stopped_member_is_judged_before_it_meets_a_majority(Standing standing, bool canJudge, StoreAction expected)
+    {
+        Assert.Equal(StoreAction.Inspect, Check(Member with { IsRunning = false, OthersCanJudge = canJudge }));
+        Assert.Equal(expected, Step(new StoreInput.Asked(standing)));
+    }
+
+    [Theory]
+    [InlineData(true, 1)]
+    [InlineData(false, 20)]
+    public void A_member_starts_once_it_is_found_intact_or_no_verdict_comes(bool isIntact, int seconds)
+    {
+        var stopped = Member with { IsRunning = false, OthersCanJudge = true };
+        Check(stopped);
+        Step(new StoreInput.Failed());
+        Assert.Equal(StoreAction.AskOthers, Check(stopped));
+        Assert.Equal(StoreAction.JoinIfContradicted, Step(new StoreInput.Asked(Standing.Member)));
+        Step(isIntact ? new StoreInput.Intact() : new StoreInput.Failed());
+
+        Check(stopped with { Now = TimeSpan.FromSeconds(seconds) });
+
+        Assert.Equal(StoreAction.Open, Step(new StoreInput.Asked(Standing.Member)));
+    }
+
     [Fact]
     public void A_member_that_hangs_at_its_start_leaves_the_decision_to_the_others()
     {
@@ -40,6 +67,7 @@ public sealed class StoreMachineTests
     public void Three_crashes_in_a_row_count_as_damage()
     {
         var crashed = Member with { IsRunning = false, HasCrashed = true };
+        Check(Member with { IsRunning = false });
 
         Assert.Equal([StoreAction.Open, StoreAction.Open, StoreAction.AskOthers], [Check(crashed), Check(crashed), Check(crashed)]);
         Assert.Equal(StoreAction.Join, Step(new StoreInput.Asked(Standing.Member)));
