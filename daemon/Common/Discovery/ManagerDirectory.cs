@@ -51,11 +51,9 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
             return newer.ConvertAll(node => node.Address);
         var stored = _book?.Managers ?? (registry.Nodes.IsEmpty ? identity.Current.Membership.Managers : []);
         var all = AddressesOf(registry.Managers).Union(AddressBook.Uris(stored)).Union(serving.Select(node => node.Address));
-        // The only manager may have moved, which its agent can learn from nobody else.
-        if (registry.Managers.Any(node => node.Id == identity.Current.Membership.NodeId))
-            all = all.Union([Own]);
-        // A promoted node is listed before it serves, and learns of its promotion only from another manager.
-        return [.. identity.Current.Membership.Role == NodeRole.Worker ? all.Except([Own]) : all];
+        // A promoted node is listed before it serves, and learns of its promotion only from another manager. A manager may be missing
+        // from its own copy, or have moved, and be the only one.
+        return [.. identity.Current.Membership.Role == NodeRole.Worker ? all.Except([Own]) : all.Union([Own])];
     }
 
     /// <summary>Takes the managers that a <c>join</c> has named.</summary>

@@ -13,8 +13,14 @@ namespace OverlayNet.Daemon.Discovery;
 /// <param name="OtherAuthoritySince">A working manager is there, but cannot use this node's certificate: the start of its CA.</param>
 internal sealed record ProbedNode(Uri Address, ManagersView? View, DateTime? OtherAuthoritySince = null)
 {
-    /// <summary>The id of the node that is there, if this node cannot accept its certificate.</summary>
+    /// <summary>The id of the node that is there, if one of the two does not accept the other's certificate.</summary>
+    public string? ShownId { get; init; }
+
+    /// <summary>The same, if it is this node that cannot accept it.</summary>
     public string? UntrustedId { get; init; }
+
+    /// <summary>That certificate is from an unknown CA, and was issued after this node's.</summary>
+    public bool IsFromNewerAuthority { get; init; }
 
     /// <summary>That certificate is from a trusted CA, and has only expired.</summary>
     public bool HasExpired { get; init; }
@@ -116,10 +122,12 @@ internal sealed class NodeProbe(IdentityHolder identity, INodeTransport transpor
             return new(address, null);
         var trusted = identity.Current.Authorities;
         var isIssued = TrustBundle.Issuer(shown, trusted, allowExpired: true) is not null;
-        var isValid = isIssued && !HasExpired(shown);
+        var (isValid, id) = (isIssued && !HasExpired(shown), CertificateSubject.Of(shown)?.NodeId);
         return new(address, null, await OtherAuthorityAsync(address, cancel))
         {
-            UntrustedId = isValid ? null : CertificateSubject.Of(shown)?.NodeId,
+            ShownId = id,
+            UntrustedId = isValid ? null : id,
+            IsFromNewerAuthority = !isIssued && shown.NotBefore > identity.Current.Certificate.NotBefore,
             HasExpired = isIssued,
             IsRenewedManager = isValid && IsOwnInvalid && ClusterTls.MemberOf(shown, trusted) is { Role: NodeRole.Manager },
         };

@@ -133,8 +133,14 @@ internal sealed class RecoveryFindings(
         if (directory.Recent.All.FirstOrDefault(node => node.IsRenewedManager) is { } renewed)
             return own.Store.HasData ? "wait until this manager has renewed its certificate"
                 : $"this manager has no data; 'overlaynet status' on the one at {renewed.Address.Authority} names the repair";
-        var expired = Known.Managers.Where(node => directory.Recent.All.Any(one => one.HasExpired && one.UntrustedId == node.Id))
-            .Select(node => node.Name).ToList();
+        List<string> Shown(Func<ProbedNode, bool> matches) =>
+        [
+            .. Known.Managers.Where(node => directory.Recent.All.Any(one => one.ShownId == node.Id && matches(one)))
+                .Select(node => node.Name),
+        ];
+        if (Shown(one => one.IsFromNewerAuthority) is [var rotated, ..])
+            return $"manager {rotated} has a newer CA, and 'overlaynet status' there names the repair";
+        var expired = Shown(one => one.HasExpired && one.UntrustedId is not null);
         var views = ProbedNode.ViewsOf(directory.Recent.All).ToList();
         var position = own.Position;
         var best = views.Where(view => view.HasData).Select(view => (view.Position.Incarnation, view.Position.Revision, view.Node))
@@ -144,7 +150,7 @@ internal sealed class RecoveryFindings(
             .Append((backup?.TakenAt, Name)).Max().Item2;
         if (chosen != Name)
             return $"manager {chosen} has the newest data, and 'overlaynet status' there names the repair";
-        string[] running = [Name, .. expired, .. views.Select(view => view.Node)];
+        string[] running = [Name, .. Shown(_ => true), .. views.Select(view => view.Node)];
         var missing = string.Join(' ', Known.Managers.Select(node => node.Name).Except(running));
         var command = best is null ? $"restore --force --keep-newer {backup?.File.FullName ?? "BACKUP"}"
             : missing.Length > 0 ? $"recover --destroyed {missing}" : "recover";

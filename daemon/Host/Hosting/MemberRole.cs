@@ -16,6 +16,8 @@ namespace OverlayNet.Daemon.Hosting;
 internal sealed partial class MemberRole(string state, IdentityHolder identity, NodeContext local, RegistryClient registry,
     Heartbeat heartbeat, ILogger logger)
 {
+    private volatile bool _isLeaving;
+
     /// <summary>Held by whatever replaces the identity.</summary>
     public SemaphoreSlim Gate { get; } = new(1, 1);
 
@@ -45,13 +47,16 @@ internal sealed partial class MemberRole(string state, IdentityHolder identity, 
     /// <returns>The new role, whose listener and manager the caller starts; null: no change.</returns>
     public async Task<NodeRole?> FollowAsync(CancellationToken stop)
     {
+        // A change of the role has failed halfway, and may not be wanted any more.
+        if (Self.Role == NodeRole.Manager && Manager is null && !_isLeaving)
+            return NodeRole.Manager;
         if (IsRemovedManager)
             return await ChangeAsync(() => EndRemovedManagerAsync(stop), stop);
         // What an earlier run had on disk may be from before the last change of the role.
-        return local.Follower is { SinceContact: not null, Stale: false } && !heartbeat.IsNodeRemoved
-            && local.Follower.Current.Nodes.TryGetValue(Self.NodeId, out var self) && self.Role != Self.Role
-                ? await ChangeAsync(() => TakeRoleAsync(self.Role, stop), stop)
-                : null;
+        if (local.Follower is { SinceContact: not null, Stale: false } && !heartbeat.IsNodeRemoved
+            && local.Follower.Current.Nodes.TryGetValue(Self.NodeId, out var self) && self.Role != Self.Role)
+            return await ChangeAsync(() => TakeRoleAsync(self.Role, stop), stop);
+        return null;
     }
 
     /// <summary>Gives up this node's store for <c>leave</c>.</summary>
@@ -59,6 +64,7 @@ internal sealed partial class MemberRole(string state, IdentityHolder identity, 
     /// <returns>False: they still need it, and nothing has changed.</returns>
     public async Task<bool> TryLeaveStoreAsync(bool force, CancellationToken cancel)
     {
+        _isLeaving = true;
         await Gate.WaitAsync(cancel);
         try
         {

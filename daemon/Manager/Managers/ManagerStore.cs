@@ -80,7 +80,7 @@ internal sealed class ManagerStore : IAsyncDisposable
 
     /// <summary>This manager's etcd member has served before, and its data is neither missing nor damaged.</summary>
     public bool HasData => Record is { Incarnation: > 0 } record && !_member.IsDataMissing(record) && !_state.KeepsCrashing
-        && (Switch is not null || !_reader.HasFailed(record));
+        && !_reader.HasFailed(record);
 
     /// <inheritdoc cref="StoreReader.Position"/>
     public RegistryPosition? Position => _reader.Position;
@@ -316,7 +316,8 @@ internal sealed class ManagerStore : IAsyncDisposable
             IsOpen = Switch is not null,
             Generation = generation,
             IsRunning = record is not null && Process.IsRunning,
-            HasCrashed = _member.HasExited && !Process.ExitReason.Contains("bind:", StringComparison.Ordinal),
+            HasCrashed = _member.HasExited && !Process.ExitReason.Contains("bind:", StringComparison.Ordinal)
+                && StateDisk.Problem(_options.State) is null,
             IsDataMissing = record is not null && !Process.IsRunning && _member.IsDataMissing(record),
             HasQuorum = Switch?.SinceConfirmed < StoreReader.MaxUnconfirmed,
             IsSuperseded = generation > 0 && _others.NewestElsewhere > generation,

@@ -20,6 +20,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
     private static readonly TimeSpan NewerGenerationDelay = ManagerPeers.Fresh + TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<(string NodeId, bool IsStore), Evidence> _evidence = new();
+    private readonly ConcurrentDictionary<string, long> _offeredAt = new();
     private readonly ConcurrentDictionary<string, (LostNode Node, long At)> _lost = new();
 
     /// <param name="Incarnation">Of this registry when the node asked.</param>
@@ -51,6 +52,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
     /// <exception cref="RegistryException">It has to keep its store.</exception>
     public async Task AdmitAsync(ClusterRegistry registry, Node node, StoreJoinRequest request, CancellationToken cancel)
     {
+        _offeredAt[node.Id] = time.GetTimestamp();
         var verdict = request.Data is { IsStore: true } data ? await JudgeAsync(registry, node, data, cancel)
             : await registry.Divergence.JudgeAsync(node, null, cancel);
         if (verdict == CopyVerdict.Diverged)
@@ -172,8 +174,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
         if (registry.Current.Nodes.Values.FirstOrDefault(node => node.Name == name) is not { } node)
             return false;
         // A manager that offers its store has stopped serving it.
-        if (node.Id == store.Place.Name
-            || (_evidence.TryGetValue((node.Id, true), out var offer) && IsCurrent(offer, evidence.Incarnation)))
+        if (node.Id == store.Place.Name || (_offeredAt.TryGetValue(node.Id, out var at) && time.GetElapsedTime(at) < EvidenceLife))
             return true;
         // It was rolled back too, to before its promotion.
         if (node.Role == NodeRole.Worker)

@@ -6,27 +6,27 @@ namespace OverlayNet.Daemon.Managers;
 /// </summary>
 internal static class StoreMachine
 {
-    private const int MaxHangs = 2;
-    private static readonly TimeSpan StableAfter = TimeSpan.FromSeconds(20), VerdictTimeout = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan StableAfter = TimeSpan.FromSeconds(20), VerdictTimeout = TimeSpan.FromSeconds(20),
+        HangTimeout = TimeSpan.FromSeconds(30);
 
     public static (StoreState State, StoreAction Action) Step(StoreState state, StoreInput input) => input switch
     {
-        StoreInput.Checked(var facts) => Check(CountCrashes(state, facts)),
+        StoreInput.Checked(var facts) => Check(Observe(state, facts)),
         StoreInput.Asked(var standing) => Judge(state, standing),
         StoreInput.Joined => (new StoreState(), StoreAction.Open),
         StoreInput.Diverged => (state with { Phase = StorePhase.Diverged }, StoreAction.Wait),
-        StoreInput.Intact => (state with { Phase = StorePhase.Troubled, IsIntact = true }, StoreAction.Open),
+        StoreInput.Intact => Continue(state with { Phase = StorePhase.Troubled, IsIntact = true }),
         StoreInput.NotJoined when state.Phase == StorePhase.Diverged => (state, StoreAction.Wait),
-        StoreInput.Working => (state with { Phase = StorePhase.Serving, Hangs = 0 }, StoreAction.Wait),
+        StoreInput.Working => (state with { Phase = StorePhase.Serving, FailingSince = null }, StoreAction.Wait),
         StoreInput.Replaced => (new StoreState { Phase = StorePhase.Serving }, StoreAction.Wait),
         _ => (state with { Phase = StorePhase.Troubled }, StoreAction.Wait),
     };
 
-    private static StoreState CountCrashes(StoreState state, StoreFacts facts)
+    private static StoreState Observe(StoreState state, StoreFacts facts)
     {
         var since = facts.IsRunning ? state.RunningSince ?? facts.Now : (TimeSpan?)null;
         var crashes = facts.HasCrashed ? state.Crashes + 1 : facts.Now - since > StableAfter ? 0 : state.Crashes;
-        return state with { Facts = facts, RunningSince = since, Crashes = crashes };
+        return state with { Facts = facts, RunningSince = since, Crashes = crashes, FailingSince = state.FailingSince ?? facts.Now };
     }
 
     private static (StoreState, StoreAction) Check(StoreState state) => state.Facts switch
@@ -49,14 +49,16 @@ internal static class StoreMachine
     {
         if (standing == Standing.Removed || (state.IsBroken && standing != Standing.Unknown))
             return Join(state);
+        var facts = state.Facts;
+        var isOutvoted = facts.Generation > 0 && (standing == Standing.Member || facts is { OthersServe: true, OthersCanJudge: true });
         // Once it runs, etcd may overwrite data that the majority has lost, or mix it with theirs.
-        if (standing == Standing.Member && state is { IsIntact: false, Facts: { IsOpen: false, IsRunning: false, OthersCanJudge: true } }
-            && state.Facts.Now - state.InspectedAt < VerdictTimeout)
-            return (state with { Phase = StorePhase.Joining }, StoreAction.JoinIfContradicted);
-        // A member whose log contradicts the majority's can hang at its start, but so does one behind a closed port.
-        var hangs = standing == Standing.Member && state.Facts is { IsOpen: false, IsRunning: true, Generation: > 0 } ? state.Hangs + 1 : 0;
-        return hangs < MaxHangs ? Continue(state with { Hangs = hangs })
-            : (state with { Phase = StorePhase.Joining, Hangs = 0 }, StoreAction.JoinIfContradicted);
+        var isUnchecked = facts is { IsOpen: false, IsRunning: false, OthersCanJudge: true } && !state.IsIntact
+            && facts.Now - state.InspectedAt < VerdictTimeout;
+        // A member whose log contradicts the majority's can hang, but so does one behind a closed port.
+        var hangs = facts.Now - state.FailingSince > HangTimeout && (facts.OthersCanJudge || facts is { IsOpen: false, IsRunning: true });
+        return isOutvoted && (isUnchecked || hangs)
+            ? (state with { Phase = StorePhase.Joining, FailingSince = null }, StoreAction.JoinIfContradicted)
+            : Continue(state);
     }
 
     private static (StoreState, StoreAction) Join(StoreState state) => (state with { Phase = StorePhase.Joining }, StoreAction.Join);

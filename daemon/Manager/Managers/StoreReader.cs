@@ -22,9 +22,9 @@ internal sealed class StoreReader(StoreFiles files, LocalMember member, Identity
     public RegistryPosition? Position => _seen is { } seen && files.Record is { } record && record.DataDirectory == seen.DataDirectory
         ? new(record.Incarnation, seen.Revision) : null;
 
-    public void NoteRevision(StoreRecord record, long revision) => _seen = new(record.DataDirectory, revision);
+    public void NoteRevision(StoreRecord record, long revision) => (_seen, _failedRead) = (new(record.DataDirectory, revision), null);
 
-    /// <summary>Whether the last attempt to read this data from the disk has failed.</summary>
+    /// <summary>Whether the last attempt to read this data from the disk has failed, and the member has not answered since.</summary>
     public bool HasFailed(StoreRecord record) => record.DataDirectory == _failedRead?.DataDirectory;
 
     /// <exception cref="RegistryStoreException">That attempt was a short time ago.</exception>

@@ -62,7 +62,7 @@ internal sealed record StoreFacts
     public long Generation { get; init; }
     public bool IsRunning { get; init; }
 
-    /// <summary>etcd has exited by itself since it was last started, and not because its port was taken.</summary>
+    /// <summary>etcd has exited by itself since it was last started, and not for want of its port or of disk space.</summary>
     public bool HasCrashed { get; init; }
     public bool IsDataMissing { get; init; }
     public bool HasQuorum { get; init; }
@@ -91,8 +91,8 @@ internal sealed record StoreState
     /// <summary>Since etcd last ran for a while.</summary>
     public int Crashes { get; init; }
 
-    /// <summary>Attempts in a row at which the member ran but did not serve, although the others had a majority.</summary>
-    public int Hangs { get; init; }
+    /// <summary>Since when the member has neither served nor been judged by the others; null: it has just now.</summary>
+    public TimeSpan? FailingSince { get; init; }
     public TimeSpan? RunningSince { get; init; }
 
     /// <summary>When the data of the member, which is not open yet, was read from the disk.</summary>

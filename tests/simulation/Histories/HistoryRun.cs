@@ -261,8 +261,8 @@ internal sealed class HistoryRun
         var printedSince = new Dictionary<(Host, string), TimeSpan>();
         while (_world.Violation is null && !await IsConvergedAsync())
         {
-            printedSince = _operator.Advice().Distinct().ToDictionary(advice => advice, advice =>
-                printedSince.GetValueOrDefault(advice, _world.Now));
+            var printed = _operator.Advice() is [_, ..] own ? own : _operator.Invitations();
+            printedSince = printed.Distinct().ToDictionary(advice => advice, advice => printedSince.GetValueOrDefault(advice, _world.Now));
             var due = printedSince.Where(advice => _world.Now - advice.Value >= RepairDelay).Select(advice => advice.Key).ToList();
             if (_world.Now > deadline)
             {

@@ -93,6 +93,16 @@ internal sealed class Operator(World world)
            select (host, command),
     ];
 
+    /// <summary>The running nodes for which a manager's <c>status</c> prints a <c>join</c> command, with that manager.</summary>
+    public IEnumerable<(Host Host, string Command)> Invitations() =>
+        from manager in world.Managers
+        from finding in manager.Daemon!.Findings
+        where finding.Remedy?.StartsWith("for those that are running (", StringComparison.Ordinal) == true
+        from name in finding.Remedy!.Split('(', ')')[1].Split(", ")
+        from host in world.Members
+        where host.Name == name
+        select (host, $"join {manager.Machine.Host}:{Lan.ApiPort}");
+
     public Task FollowAsync(Host host, string command)
     {
         Ledger.Repairs.Add(command);
@@ -123,15 +133,12 @@ internal sealed class Operator(World world)
         return world.CommandAsync(host, $"join {manager.Name} as {role}", () => host.JoinAsync(manager, role));
     }
 
-    /// <summary><c>status</c> prints it as the only repair, so it must not remove what this very node serves.</summary>
-    private async Task RestoreAsAdvisedAsync(Host host, RestoreRequest request)
+    /// <summary><c>status</c> prints it as the only repair, so it is no choice, and must not take anything from a node.</summary>
+    private Task<bool> RestoreAsAdvisedAsync(Host host, RestoreRequest request) => world.CommandAsync(host, $"restore {request.File}", async () =>
     {
-        var (daemon, before) = (host.Daemon!, host.Daemon!.Follower.Committed);
-        await RestoreAsync(host, request);
-        if (daemon.Registry?.Current is { } after && after.Incarnation > before.Incarnation
-            && before.Networks.Values.FirstOrDefault(network => !after.Networks.ContainsKey(network.Id)) is { } lost)
-            world.Fail("advice", $"the restore that {host.Name} recommended has removed its network {lost.Name}");
-    }
+        NoteSplit();
+        Ledger.Read(await host.Daemon!.Manager!.Recovery.RestoreAsync(request, default));
+    });
 
     private Task<bool> ChooseAsync(Host host, string command, Func<Task<StepsReport>> run) => world.CommandAsync(host, command, async () =>
     {

@@ -42,17 +42,24 @@ public sealed class StoreMachineTests
         Assert.Equal(StoreAction.Open, Step(new StoreInput.Asked(Standing.Member)));
     }
 
-    [Fact]
-    public void A_member_that_hangs_at_its_start_leaves_the_decision_to_the_others()
+    [Theory]
+    [InlineData(false, Standing.Member, false, true)]
+    [InlineData(false, Standing.Unknown, true, true)]
+    [InlineData(true, Standing.Member, true, true)]
+    [InlineData(false, Standing.Unknown, false, false)]
+    [InlineData(true, Standing.Member, false, false)]
+    internal void A_member_that_hangs_leaves_the_decision_to_the_others(bool isOpen, Standing standing, bool canJudge, bool asks)
     {
-        var actions = Enumerable.Range(0, 4).Select(_ =>
+        var hanging = Member with { IsOpen = isOpen, OthersServe = true, OthersCanJudge = canJudge };
+
+        var actions = Enumerable.Range(0, 6).Select(round =>
         {
             Step(new StoreInput.Failed());
-            Check(Member);
-            return Step(new StoreInput.Asked(Standing.Member));
+            Check(hanging with { Now = TimeSpan.FromSeconds(20 * round) });
+            return Step(new StoreInput.Asked(standing)) == StoreAction.JoinIfContradicted;
         });
 
-        Assert.Equal([StoreAction.Open, StoreAction.JoinIfContradicted, StoreAction.Open, StoreAction.JoinIfContradicted], actions);
+        Assert.Equal([false, false, asks, false, false, asks], actions);
     }
 
     [Fact]
