@@ -4,6 +4,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
+using Written = (OverlayNet.Contracts.Endpoint Endpoint, long Revision);
 
 namespace OverlayNet.Daemon.Agent;
 
@@ -23,8 +24,19 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
     // The endpoints that the previous run of the daemon left.
     private readonly HashSet<string> _inherited = [.. follower.Current.BackendsOn(nodeId).Select(backend => backend.Endpoint.Id)];
 
+    /// <summary>Where a write is expected to go.</summary>
+    private enum Route
+    {
+        /// <summary>The node cannot make it alone, so it waits for a manager.</summary>
+        Registry,
+        Either,
+
+        /// <summary>Even while a manager answers.</summary>
+        Journal,
+    }
+
     /// <summary>A container that ran on this node before gets addresses from the reserve if no manager gives it any.</summary>
-    public async Task<(Endpoint Endpoint, long Revision)> CreateAsync(EndpointCreateRequest request, CancellationToken cancellation)
+    public async Task<Written> CreateAsync(EndpointCreateRequest request, CancellationToken cancellation)
     {
         if (follower.Current.Nodes.TryGetValue(nodeId, out var node))
         {
@@ -32,31 +44,21 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
             HostCapacity.Check(follower.Current, node, request, HostIPv6.IsInKernel);
         }
         var isRestart = registry.Session is not { IsCopy: true } && reserve.IsRestart(request);
+        var hasAddresses = isRestart && HasAddresses(request);
         // A fixed address comes straight from the reserve, so that it belongs to this node at every moment.
-        var isFixed = isRestart && (request.Ip ?? request.Ip6) is not null && HasAddresses(request);
-        if (isRestart && (contact.IsAway || isFixed) && await RestartAsync(request, mayBeRegistered: false) is { } restarted)
-            return restarted;
-        if (!contact.IsAway || (follower.Silent <= ManagerSilence && !isRestart))
+        var isFixed = hasAddresses && (request.Ip ?? request.Ip6) is not null;
+        if (!isFixed && (!contact.IsAway || (follower.Silent <= ManagerSilence && !isRestart)))
             await committer.WaitForRemovalsAsync();
         try
         {
-            if (journal.Find(request.Id) is { } previous)
-                throw Refuse.Unavailable(
-                    $"the container's previous endpoint {previous.Name} is not removed yet: {previous.Refusal ?? "no answer"}");
-            var timeout = contact.IsAway && follower.Silent > ManagerSilence ? LastChance
-                : isRestart && HasAddresses(request) ? ManagerContact.WriteTimeout : (TimeSpan?)null;
-            var created = await SeenAsync(
-                await contact.WriteAsync(limit => registry.CreateEndpointAsync(request, limit), timeout, cancellation));
+            var created = await WriteAsync(request.Id, isFixed ? Route.Journal : hasAddresses ? Route.Either : Route.Registry,
+                limit => registry.CreateEndpointAsync(request, limit),
+                async mayBeRegistered => isRestart ? await RestartAsync(request, mayBeRegistered) : null, cancellation);
             reserve.Track();
             return created;
         }
-        catch (RegistryException e) when (ManagerContact.IsUnanswered(e)
-            || e.Error.Code is "node-not-active" or "subnet-full" or "address-taken" or Refuse.IdentityInUse)
+        catch (RegistryException e) when (ManagerContact.IsUnanswered(e) && Reserves.IsEnabled(follower.Committed, nodeId))
         {
-            if (isRestart && await RestartAsync(request, mayBeRegistered: ManagerContact.IsUnanswered(e)) is { } second)
-                return second;
-            if (!ManagerContact.IsUnanswered(e) || !Reserves.IsEnabled(follower.Committed, nodeId))
-                throw;
             throw new RegistryException(e.Status, e.Error with
             {
                 Message = $"{e.Message}; this node has no reserved address for the container, so starting it needs a manager",
@@ -64,61 +66,14 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
         }
     }
 
-    public async Task<(Endpoint Endpoint, long Revision)> UpdateAsync(string id, EndpointUpdateRequest request)
-    {
-        var isCopy = registry.Session is { IsCopy: true };
-        if (journal.Find(id) is null && (isCopy || !contact.IsAway))
-        {
-            try
-            {
-                return await SeenAsync(
-                    await contact.WriteAsync(limit => registry.UpdateEndpointAsync(id, request, limit), ManagerContact.WriteTimeout));
-            }
-            catch (RegistryException e) when (ManagerContact.IsUnanswered(e) && !isCopy)
-            {
-                // Repeating an update that was committed after all does no harm.
-            }
-        }
-        PendingChange entry;
-        Endpoint after;
-        lock (journal.Gate)
-        {
-            var draft = new Draft(RegistryState.Of(follower.Current), time.GetUtcNow().ToUnixTimeMilliseconds(), TimeSpan.Zero);
-            var before = draft.Require(Kinds.Endpoint, id, id);
-            after = EndpointUpdate.Plan(draft, before, request);
-            // Recording it would cause another apply, which may ask for the same update again.
-            if (ReferenceEquals(after, before))
-                return (after, draft.Snapshot.Revision);
-            entry = journal.Update(after, request);
-        }
-        return await CommittedAsync(entry, after);
-    }
+    // Repeating an update that was committed after all does no harm.
+    public Task<Written> UpdateAsync(string id, EndpointUpdateRequest request) => WriteAsync(id, Route.Either,
+        limit => registry.UpdateEndpointAsync(id, request, limit), async _ => await QueueUpdateAsync(id, request));
 
     /// <returns>A revision from which on this node's snapshot does not show the endpoint.</returns>
-    public async Task<long> RemoveAsync(Endpoint endpoint)
-    {
-        var isRefused = registry.Session?.Refusal is not null || registry.Session is { IsCopy: true };
-        if (journal.Find(endpoint.Id) is null && (isRefused || !contact.IsAway))
-        {
-            try
-            {
-                var revision = await contact.WriteAsync(limit => registry.DeleteEndpointAsync(endpoint.Id, limit),
-                    isRefused ? null : ManagerContact.WriteTimeout);
-                return (await SeenAsync((endpoint, revision))).Revision;
-            }
-            catch (RegistryException e) when (ManagerContact.IsUnanswered(e) && !isRefused)
-            {
-                // Queued below.
-            }
-        }
-        if (Queue(endpoint, "it was detached, and no manager has confirmed that yet", durably: true) is { } entry)
-        {
-            await ((Task)Task.WhenAny(entry.Done.Task, entry.Postponed.Task))
-                .WaitAsync(contact.IsAway ? RemovalChance : ManagerContact.WriteTimeout, time)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-        return follower.Committed.Revision;
-    }
+    public async Task<long> RemoveAsync(Endpoint endpoint) => (await WriteAsync(endpoint.Id, Route.Either,
+        async limit => (endpoint, await registry.DeleteEndpointAsync(endpoint.Id, limit)),
+        async _ => await QueueRemovalAsync(endpoint))).Revision;
 
     /// <summary>Queues the removal of an endpoint whose namespace is gone.</summary>
     public void Withdraw(string endpointId, string reason)
@@ -136,8 +91,60 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
         }
     }
 
+    /// <summary>The way of every write.</summary>
+    /// <param name="queue">Records it in the journal, and is told whether a manager may have it too. Null: it needs a manager.</param>
+    private async Task<Written> WriteAsync(string id, Route route, Func<CancellationToken, Task<Written>> send,
+        Func<bool, Task<Written?>> queue, CancellationToken cancellation = default)
+    {
+        // On a copy of the node's machine, the journal would never be committed.
+        var isCopy = registry.Session is { IsCopy: true };
+        var isLocal = journal.Find(id) is not null || (!isCopy && (contact.IsAway || route == Route.Journal));
+        if (isLocal && await queue(false) is { } queued)
+            return queued;
+        if (journal.Find(id) is { } previous)
+            throw Refuse.Unavailable(
+                $"the container's previous endpoint {previous.Name} is not removed yet: {previous.Refusal ?? "no answer"}");
+        try
+        {
+            var timeout = contact.IsAway && follower.Silent > ManagerSilence ? LastChance
+                : route == Route.Registry ? (TimeSpan?)null : ManagerContact.WriteTimeout;
+            return await SeenAsync(await contact.WriteAsync(send, timeout, cancellation));
+        }
+        catch (RegistryException e) when (!isCopy && (ManagerContact.IsUnanswered(e)
+            || e.Error.Code is "node-not-active" or Draft.SubnetFull or "address-taken" or Refuse.IdentityInUse))
+        {
+            if (await queue(ManagerContact.IsUnanswered(e)) is { } second)
+                return second;
+            throw;
+        }
+    }
+
+    private async Task<Written> QueueUpdateAsync(string id, EndpointUpdateRequest request)
+    {
+        PendingChange entry;
+        Endpoint after;
+        lock (journal.Gate)
+        {
+            var draft = new Draft(RegistryState.Of(follower.Current), time.GetUtcNow().ToUnixTimeMilliseconds(), TimeSpan.Zero);
+            var before = draft.Require(Kinds.Endpoint, id, id);
+            after = EndpointUpdate.Plan(draft, before, request);
+            // Recording it would cause another apply, which may ask for the same update again.
+            if (ReferenceEquals(after, before))
+                return (after, draft.Snapshot.Revision);
+            entry = journal.Update(after, request);
+        }
+        return await CommittedAsync(entry, after);
+    }
+
+    private async Task<Written> QueueRemovalAsync(Endpoint endpoint)
+    {
+        if (Queue(endpoint, "it was detached, and no manager has confirmed that yet", durably: true) is { } entry)
+            await WaitForCommitAsync(entry, contact.IsAway ? RemovalChance : ManagerContact.WriteTimeout);
+        return (endpoint, follower.Committed.Revision);
+    }
+
     /// <returns>Null: the reserve has no addresses for the container.</returns>
-    private async Task<(Endpoint, long)?> RestartAsync(EndpointCreateRequest request, bool mayBeRegistered)
+    private async Task<Written?> RestartAsync(EndpointCreateRequest request, bool mayBeRegistered)
     {
         PendingChange entry;
         Endpoint? endpoint;
@@ -218,13 +225,10 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
     }
 
     /// <summary>While a manager answers, a write to the journal waits for its commit, so that other nodes know of it in time.</summary>
-    private async Task<(Endpoint, long)> CommittedAsync(PendingChange entry, Endpoint endpoint)
+    private async Task<Written> CommittedAsync(PendingChange entry, Endpoint endpoint)
     {
         if (!contact.IsAway)
-        {
-            await ((Task)Task.WhenAny(entry.Done.Task, entry.Postponed.Task)).WaitAsync(ManagerContact.WriteTimeout, time)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
+            await WaitForCommitAsync(entry, ManagerContact.WriteTimeout);
         var snapshot = follower.Current;
         return snapshot.Endpoints.TryGetValue(endpoint.Id, out var current)
             ? (current, snapshot.Revision)
@@ -232,7 +236,11 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
                 "see 'overlaynet events', and start the container again");
     }
 
-    private async Task<(Endpoint Endpoint, long Revision)> SeenAsync((Endpoint Endpoint, long Revision) written)
+    private async Task WaitForCommitAsync(PendingChange entry, TimeSpan timeout) =>
+        await ((Task)Task.WhenAny(entry.Done.Task, entry.Postponed.Task)).WaitAsync(timeout, time)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private async Task<Written> SeenAsync(Written written)
     {
         // If this times out, so does the wait for the kernel that follows, and that one is rolled back.
         await follower.WaitForAsync(written.Revision, default).WaitAsync(SnapshotTimeout, time)
