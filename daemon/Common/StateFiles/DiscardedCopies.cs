@@ -11,7 +11,7 @@ internal sealed class DiscardedCopies(string stateDirectory)
 {
     private const string Prefix = "discarded-";
 
-    private string Folder => Path.Combine(stateDirectory, "backups");
+    private string Folder => BackupFolder.In(stateDirectory);
 
     public IEnumerable<FileInfo> All => new DirectoryInfo(Folder) is { Exists: true } folder ? folder.GetFiles($"{Prefix}*.json") : [];
 

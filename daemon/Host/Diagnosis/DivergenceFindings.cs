@@ -20,6 +20,7 @@ internal static class DivergenceFindings
             .. List($"only {source} has", difference.OnlyInFirst),
             .. List("only the managers have", difference.OnlyInSecond),
             .. List("the settings differ for", difference.Changed),
+            .. history.HasOtherSecrets ? ["the join tokens or CAs differ"] : (string[])[],
         ];
         return DoctorChecks.RecoveryDiverged.Found(nodes, string.Join("; ", [problem, .. lists]), null,
             $"to keep the managers' state, use 'overlaynet converge --keep'; to take the other, run: overlaynet converge --take {source}");

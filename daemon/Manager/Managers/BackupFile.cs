@@ -132,12 +132,10 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
         Position = Header.History?.End ?? new(Header.Incarnation, Header.Revision),
     };
 
-    /// <summary>The record that an incarnation is made from this content.</summary>
-    internal IncarnationStart StartOf(long incarnation)
-    {
-        var own = Describe();
-        return new(incarnation, History, own.Configuration, own.Secrets);
-    }
+    /// <summary>The lineage of an incarnation that is made from this content, or replaces it.</summary>
+    /// <param name="state">From <see cref="ToState"/>.</param>
+    internal Lineage LineageOf(long incarnation, RegistryState state) =>
+        state.Lineage.Then(incarnation, History, DivergenceRegistry.Describe(state.Snapshot, Content));
 
     /// <summary>Puts the content together as a store would, in memory alone: a trial leaves no copy of the CA's key on the disk.</summary>
     /// <returns>The registry that a restore would give.</returns>

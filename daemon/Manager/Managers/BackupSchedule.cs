@@ -3,6 +3,7 @@ using System.Globalization;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
@@ -35,14 +36,12 @@ internal sealed partial class BackupSchedule(
     /// <summary>Zero: no scheduled backups.</summary>
     public TimeSpan Interval => options.BackupInterval;
 
-    private string Folder => FolderIn(options.State);
-
-    public static string FolderIn(string stateDirectory) => Path.Combine(stateDirectory, "backups");
+    private string Folder => BackupFolder.In(options.State);
 
     public static string NewPath(string stateDirectory, string kind, BackupHeader header)
     {
-        FileOps.CreateDirectory(FolderIn(stateDirectory), FileOps.PrivateDirectory);
-        var stem = Path.Combine(FolderIn(stateDirectory), string.Create(CultureInfo.InvariantCulture,
+        FileOps.CreateDirectory(BackupFolder.In(stateDirectory), FileOps.PrivateDirectory);
+        var stem = Path.Combine(BackupFolder.In(stateDirectory), string.Create(CultureInfo.InvariantCulture,
             $"{kind}-{header.TakenAt:yyyyMMdd'T'HHmmss'Z'}-i{header.Incarnation}-r{header.Revision}"));
         // A cluster that this host has just left may have been at the same revision in the same second.
         return BackupFile.HeaderOf($"{stem}.backup") is { } other && other.ClusterId != header.ClusterId

@@ -28,10 +28,12 @@ internal sealed class Convergence(ManagerPart manager, Membership self, TimeProv
     private async Task<StepsReport> KeepAsync(ClusterRegistry registry, bool isDryRun, string by, CancellationToken cancel)
     {
         List<string> changes = [];
-        foreach (var (reports, _, difference) in manager.Copies.Histories(registry))
+        foreach (var (reports, _, difference, hasOtherSecrets) in manager.Copies.Histories(registry))
         {
             var nodes = Names.Some([.. reports.Select(report => report.Node).Distinct()]);
             changes.Add($"the copy on {nodes} is discarded, revocations included; 'overlaynet status' there names its file");
+            if (hasOtherSecrets)
+                changes.Add("the join tokens and CAs stay as the managers have them; repeat the rotations that were lost");
             changes.AddRange(difference?.OnlyInFirst.Select(name => $"{name} is dropped, unless running containers need it") ?? []);
             changes.AddRange(difference?.Changed.Select(name => $"{name} gets the managers' settings") ?? []);
             changes.AddRange(difference?.OnlyInSecond.Select(name => $"{name} is kept") ?? []);
@@ -49,12 +51,7 @@ internal sealed class Convergence(ManagerPart manager, Membership self, TimeProv
 
     private async Task<StepsReport> TakeAsync(DivergenceReport chosen, bool isDryRun, CancellationToken cancel)
     {
-        List<string> steps = [], changes = [];
-        void Step(string text)
-        {
-            steps.Add(text);
-            manager.Events.Append("registry", "converge", self.NodeName, text);
-        }
+        var (steps, changes) = (new StepLog(manager.Events, "converge", self.NodeName), new List<string>());
         var (copy, store) = await manager.Copies.FetchAsync(chosen, cancel);
         var (stored, now) = (await manager.Recovery.ExportAsync(cancel), time.GetUtcNow());
         var present = stored.Try();
@@ -65,12 +62,12 @@ internal sealed class Convergence(ManagerPart manager, Membership self, TimeProv
         changes.AddRange(plan.Changes.Select(change => change.Replace("the backup", $"{chosen.Node}'s copy", StringComparison.Ordinal)));
         if (isDryRun)
             return new StepsReport { Changes = changes, Incarnation = copy.Incarnation, Revision = copy.Revision };
-        Step($"took the copy of node {chosen.Node}: cluster state generation {copy.Incarnation}, revision {copy.Revision}");
+        steps.Add($"took the copy of node {chosen.Node}: cluster state generation {copy.Incarnation}, revision {copy.Revision}");
         var kept = manager.Recovery.Keep("converge", stored);
-        Step($"saved a backup of the managers' cluster state to {kept}");
+        steps.Add($"saved a backup of the managers' cluster state to {kept}");
         var next = manager.Recovery.NextAfter(present.Incarnation);
         var content = plan.ContentOf(next.Incarnation, keepsNewer: false);
-        var report = await manager.Recovery.ReplaceRegistryAsync(next, content, kept, steps, Step, cancel);
+        var report = await manager.Recovery.ReplaceRegistryAsync(next, content, kept, steps, cancel);
         return report with { Changes = changes };
     }
 }

@@ -12,22 +12,24 @@ namespace OverlayNet.Daemon.Managers;
 /// <param name="Reports">Of the nodes that have it.</param>
 /// <param name="Source">The one of them that has shown it; null: none does.</param>
 /// <param name="Difference">That history comes first, and the registry second.</param>
-internal sealed record OtherHistory(IReadOnlyList<DivergenceReport> Reports, DivergenceReport? Source, ConfigurationDifference? Difference);
+internal sealed record OtherHistory(IReadOnlyList<DivergenceReport> Reports, DivergenceReport? Source, ConfigurationDifference? Difference,
+    bool HasOtherSecrets);
+
+/// <param name="Store">Null: it is a node's copy.</param>
+internal sealed record FetchedCopy(Snapshot Registry, BackupFile? Store);
 
 /// <summary>Fetches the diverged copies from their nodes, to compare them with the registry or to take one.</summary>
 internal sealed class DivergedCopies(string nodeId, IManagersNode own, INodeTransport transport, TimeProvider time)
 {
     private const int MaxHistories = 3, MaxSources = 3;
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1), FetchTimeout = TimeSpan.FromSeconds(20);
-    private volatile Dictionary<string, Fetched> _fetched = [];
+    private volatile Dictionary<string, FetchedCopy> _fetched = [];
     private volatile string? _ownSecrets;
-
-    private sealed record Fetched(Snapshot Registry, BackupFile? Store);
 
     /// <summary>Keeps the copies at hand that <see cref="Histories"/> compares.</summary>
     public Loop Watch(ClusterRegistry registry) => Loop.Every("diverged copies", Period, async stop =>
     {
-        var fetched = new Dictionary<string, Fetched>();
+        var fetched = new Dictionary<string, FetchedCopy>();
         foreach (var reports in Groups(registry).Take(MaxHistories))
         {
             // A store also has the revocations of tokens, so it takes the place of a node's copy.
@@ -50,11 +52,11 @@ internal sealed class DivergedCopies(string nodeId, IManagersNode own, INodeTran
         from reports in Groups(registry)
         let source = reports.Find(report => _fetched.ContainsKey(KeyOf(report)))
         let copy = source is null ? null : _fetched.GetValueOrDefault(KeyOf(source))
-        select new OtherHistory(reports, source, copy is null ? null : Compare(source!, copy, registry.Current));
+        select new OtherHistory(reports, source, copy is null ? null : ClusterConfiguration.Compare(copy.Registry, registry.Current),
+            source is { Copy.IsStore: true } && source.Copy.Secrets != _ownSecrets);
 
-    /// <returns>The copy, and the store too if the report is about one.</returns>
     /// <exception cref="RegistryException">503: the node does not show it.</exception>
-    public async Task<(Snapshot Registry, BackupFile? Store)> FetchAsync(DivergenceReport report, CancellationToken cancel)
+    public async Task<FetchedCopy> FetchAsync(DivergenceReport report, CancellationToken cancel)
     {
         using var timeout = cancel.WithTimeout(FetchTimeout, time);
         try
@@ -62,7 +64,7 @@ internal sealed class DivergedCopies(string nodeId, IManagersNode own, INodeTran
             var copy = report.NodeId == nodeId && !report.Copy.IsStore
                 ? new(own.Committed, null) : await DownloadAsync(report, timeout.Token);
             // Another node may have the address by now.
-            return ClusterConfiguration.DigestOf(copy.Registry) == report.Copy.Configuration ? (copy.Registry, copy.Store)
+            return ClusterConfiguration.DigestOf(copy.Registry) == report.Copy.Configuration ? copy
                 : throw new InvalidDataException("it is not the copy that the node has reported");
         }
         catch (Exception e) when (e is HttpRequestException or IOException or JsonException or InvalidDataException
@@ -95,20 +97,11 @@ internal sealed class DivergedCopies(string nodeId, IManagersNode own, INodeTran
         }
     }
 
-    private ConfigurationDifference Compare(DivergenceReport source, Fetched copy, Snapshot registry)
-    {
-        var difference = ClusterConfiguration.Compare(copy.Registry, registry);
-        if (source.Copy.IsStore && source.Copy.Secrets != _ownSecrets)
-            difference.Changed.Insert(0, "the set of join tokens and CAs");
-        return difference;
-    }
-
-    private async Task<Fetched?> TryFetchAsync(DivergenceReport report, CancellationToken cancel)
+    private async Task<FetchedCopy?> TryFetchAsync(DivergenceReport report, CancellationToken cancel)
     {
         try
         {
-            var (registry, store) = await FetchAsync(report, cancel);
-            return new(registry, store);
+            return await FetchAsync(report, cancel);
         }
         catch (RegistryException)
         {
@@ -117,7 +110,7 @@ internal sealed class DivergedCopies(string nodeId, IManagersNode own, INodeTran
         }
     }
 
-    private async Task<Fetched> DownloadAsync(DivergenceReport report, CancellationToken cancel)
+    private async Task<FetchedCopy> DownloadAsync(DivergenceReport report, CancellationToken cancel)
     {
         using var http = new HttpClient(report.Copy.IsStore ? transport.ToManagers() : transport.ToMembers());
         ApiOperation route = report.Copy.IsStore ? NodeToNodeApi.DivergedStore : NodeToNodeApi.DivergedCopy;

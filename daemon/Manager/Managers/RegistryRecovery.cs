@@ -70,41 +70,38 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
     public async Task<StepsReport> RecoverAsync(RecoverRequest request, CancellationToken cancel)
     {
         ExternalStore.RefuseRestore(options);
-        if (manager.Registry is { } outdated && manager.Rollback.WaitsFor(outdated) is [_, ..] missing)
+        if (manager is { IsWorking: true, Registry: { } outdated } && manager.Rollback.WaitsFor(outdated) is [_, ..] missing)
             return await RecoverRolledBackAsync(outdated, missing, request, cancel);
         if (Store.Record is null)
             throw Refuse.Conflict("embedded", "registry", null,
                 "this cluster has a single manager (SQLite), so there is no majority to recover",
                 "if the cluster database is damaged, run 'overlaynet restore FILE'");
-        var steps = new List<string>();
-        void Step(string text)
-        {
-            steps.Add(text);
-            manager.Events.Append("registry", "recover", Self.NodeName, text);
-        }
+        var steps = new StepLog(manager.Events, "recover", Self.NodeName);
         var snapshot = Snapshot;
         var others = snapshot.Managers.Where(n => n.Id != NodeId).ToList();
         foreach (var unknown in request.Destroyed.Where(name => others.All(n => n.Name != name)))
             throw Refuse.Invalid("unknown-manager", "destroyed", unknown, "there is no other manager with this name",
                 $"choose from the other managers: {string.Join(", ", others.Select(n => n.Name))}");
         await RefuseWhileAMajorityLivesAsync(request, others, cancel);
-        Step($"the {others.Count + 1} managers have no majority; recovering from this manager" +
+        steps.Add($"the {others.Count + 1} managers have no majority; recovering from this manager" +
             (request.Destroyed.Count > 0 ? $"; declared destroyed: {string.Join(", ", request.Destroyed)}" : ""));
 
         var backup = await ExportAsync(cancel);
-        Step($"read {backup.Content.Count} keys at revision {backup.Header.Revision}, cluster state generation " +
+        // The read has shown this store's position, and has taken long enough for an election.
+        await RefuseBesideBetterManagerAsync(cancel);
+        steps.Add($"read {backup.Content.Count} keys at revision {backup.Header.Revision}, cluster state generation " +
             $"{backup.Header.Incarnation}, from the local etcd member");
         var kept = Keep("recover", backup);
-        Step($"saved a backup of the current cluster state to {kept}");
+        steps.Add($"saved a backup of the current cluster state to {kept}");
         var lost = others.Where(n => request.Destroyed.Contains(n.Name)).Select(n => n.Id).ToHashSet();
-        var recovered = backup.Try();
-        var recovery = RecoveryRecord.Of(recovered, recovered.Position, backup.Header.History);
+        var state = backup.ToState();
+        var recovery = RecoveryRecord.Of(state.Snapshot, state.Snapshot.Position, backup.Header.History);
         recovery = recovery with { Waiting = [.. recovery.Waiting.Except(lost)], Destroyed = [.. recovery.Waiting.Intersect(lost)] };
         var next = NextAfter(backup.Header.Incarnation, snapshot.Incarnation);
         var content = StoreReplacement.With(backup.Content.Where(put => put.Key != Keys.RolledBack),
-            recovery.ToPut(), backup.ToState().Lineage.Then(backup.StartOf(next.Incarnation)).ToPut());
-        Step("changes that only the other managers had are lost, revocations included");
-        return await ReplaceRegistryAsync(next, content, kept, steps, Step, cancel);
+            recovery.ToPut(), backup.LineageOf(next.Incarnation, state).ToPut());
+        steps.Add("changes that only the other managers had are lost, revocations included");
+        return await ReplaceRegistryAsync(next, content, kept, steps, cancel);
     }
 
     private async Task<StepsReport> RecoverRolledBackAsync(
@@ -134,12 +131,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
     public async Task<StepsReport> RestoreAsync(RestoreRequest request, CancellationToken cancel)
     {
         ExternalStore.RefuseRestore(options);
-        var steps = new List<string>();
-        void Step(string text)
-        {
-            steps.Add(text);
-            manager.Events.Append("registry", "restore", Self.NodeName, text);
-        }
+        var steps = new StepLog(manager.Events, "restore", Self.NodeName);
         var (backup, restored) = LoadBackup(request.File);
         Self.RefuseOther(request.NodeName, request.Address);
         if (Store.Record is not null && ObjectSize.Problem(backup.Content) is { } problem)
@@ -197,13 +189,13 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         var preview = backup.Preview(request.File, [.. changes, .. plan.Changes]);
         if (request.DryRun)
             return preview;
-        Step(preview.Steps[0]);
+        steps.Add(preview.Steps[0]);
         var kept = stored is null ? null : Keep("restore", stored);
-        Step(kept is null ? $"could not back up the current cluster state before the restore, so its files are kept: {unreadable}"
+        steps.Add(kept is null ? $"could not back up the current cluster state before the restore, so its files are kept: {unreadable}"
             : $"saved a backup of the current cluster state to {kept}");
         var next = NextAfter(restored.Incarnation, present.Incarnation);
         await WaitForCertificateAsync(backup with { Content = plan.Content }, cancel);
-        var report = await ReplaceRegistryAsync(next, plan.ContentOf(next.Incarnation, request.KeepNewer), kept, steps, Step, cancel);
+        var report = await ReplaceRegistryAsync(next, plan.ContentOf(next.Incarnation, request.KeepNewer), kept, steps, cancel);
         return report with { Changes = preview.Changes };
     }
 
@@ -276,13 +268,12 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
     }
 
     /// <param name="kept">The file that has the present registry; it goes when nothing comes of it.</param>
-    public async Task<StepsReport> ReplaceRegistryAsync(
-        StoreIdentity next, IReadOnlyList<Put> content, string? kept, List<string> steps,
-        Action<string> step, CancellationToken cancel)
+    public async Task<StepsReport> ReplaceRegistryAsync(StoreIdentity next, IReadOnlyList<Put> content, string? kept, StepLog steps,
+        CancellationToken cancel)
     {
         try
         {
-            await Store.ReplaceAsync(new NextRegistry(next, content, IsBackedUp: kept is not null, step), cancel);
+            await Store.ReplaceAsync(new NextRegistry(next, content, IsBackedUp: kept is not null, steps.Add), cancel);
         }
         catch (Exception e) when (e is RegistryStoreException or IOException)
         {
@@ -297,11 +288,11 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             await Task.Delay(LookForRegistry, host.Time, cancel);
         // The other managers may still have a majority. Once they have this report, they accept no more changes in the old store.
         await manager.Peers.ExchangeWithOthersAsync(NodeId, cancel);
-        step("no addresses are allocated until every remaining node has reported its endpoints, " +
+        steps.Add("no addresses are allocated until every remaining node has reported its endpoints, " +
             "and floating VIP leases are granted only after the old leases have expired");
-        step("managers that are still running rejoin automatically; remove destroyed nodes with 'overlaynet node rm --force NAME', " +
+        steps.Add("managers that are still running rejoin automatically; remove destroyed nodes with 'overlaynet node rm --force NAME', " +
             "and replace lost managers");
-        return new StepsReport { Steps = steps, Incarnation = next.Incarnation, Revision = manager.Registry.Current.Revision };
+        return new StepsReport { Steps = steps.All, Incarnation = next.Incarnation, Revision = manager.Registry.Current.Revision };
     }
 
     private async Task RefuseWhileAMajorityLivesAsync(RecoverRequest request, List<Node> others, CancellationToken cancel)
@@ -311,13 +302,8 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         if (reachable.FirstOrDefault(n => request.Destroyed.Contains(n.Name)) is { } living)
             throw Refuse.Conflict("not-destroyed", "destroyed", living.Name, "this manager is still reachable",
                 "leave the manager out of --destroyed, or shut it down permanently first");
+        await RefuseBesideBetterManagerAsync(cancel);
         var voters = others.Count + 1;
-        if (Store.IsWorking)
-            throw NewerManager.MajorityLives();
-        // Reading the store shows its position.
-        if (Store is { Position: null, HasData: true })
-            await TryExportAsync(cancel);
-        NewerManager.RefuseRecovery([.. ProbedNode.ViewsOf(await directory.AskManagersAsync(cancel))], manager.Position);
         if ((reachable.Count + 1) * 2 > voters && !manager.IsStuck)
             throw Refuse.Conflict("majority-lives", "registry", null,
                 $"{reachable.Count + 1} of {voters} managers are reachable (this manager and " +
@@ -330,6 +316,14 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
                     "a recovery would create two separate clusters (split brain)",
                 "make sure that these managers are permanently off, then run: " +
                     $"overlaynet recover {string.Join(' ', others.Except(reachable).Select(n => $"--destroyed {n.Name}"))}");
+    }
+
+    private async Task RefuseBesideBetterManagerAsync(CancellationToken cancel)
+    {
+        var others = Store.IsWorking ? [] : await directory.AskManagersAsync(cancel);
+        if (Store.IsWorking)
+            throw NewerManager.MajorityLives();
+        NewerManager.RefuseRecovery([.. ProbedNode.ViewsOf(others)], manager.Position);
     }
 
     private async Task<bool> AnswersAsync(Node other, CancellationToken cancel)

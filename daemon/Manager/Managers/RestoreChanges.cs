@@ -24,6 +24,19 @@ internal static class RestoreChanges
         .. Of(Kinds.Vip, "floating VIP", present, backup, _ => "is removed"),
     ];
 
+    /// <summary>A host that is not in the cluster knows nothing to merge with.</summary>
+    public static IEnumerable<string> OfNewHost(Snapshot backup) =>
+    [
+        "the members are those in the backup, even if they were removed since: " +
+            string.Join(", ", backup.Nodes.Values.Select(node => node.Name).Order(StringComparer.Ordinal)),
+        "nodes that were promoted or demoted after the backup return to their earlier role",
+        "nodes that joined after the backup keep exchanging traffic, and 'overlaynet status' lists them; " +
+            "each gets back in with 'overlaynet join', without 'leave'",
+        .. backup.Networks.Values.Where(network => network.Encrypted).Select(network => network.Name).Order(StringComparer.Ordinal)
+            .Select(name => $"network {name} is encrypted; if that was turned off after the backup, " +
+                "newer nodes cannot use it until they are back in"),
+    ];
+
     public static IEnumerable<string> OfTokens(TokensRecord now, TokensRecord then)
     {
         if (now.Worker.Generation != then.Worker.Generation)

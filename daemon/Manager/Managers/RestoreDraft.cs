@@ -1,5 +1,7 @@
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Daemon.Security;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -7,15 +9,17 @@ namespace OverlayNet.Daemon.Managers;
 internal sealed class RestoreDraft
 {
     private readonly Dictionary<string, Put> _content;
+    private readonly List<(string Text, string? ObjectId)> _changes = [];
     private readonly long _now;
 
     /// <param name="present">The registry as it is, or a node's cached copy; empty on a host that is not in the cluster.</param>
     /// <param name="stored">The store as it is; null: it cannot be read.</param>
+    /// <param name="self">The manager that restores.</param>
     /// <param name="isDiverged">The backup is a diverged copy, which counts as newer although it has an earlier incarnation.</param>
-    public RestoreDraft(BackupFile backup, Snapshot present, BackupFile? stored, DateTimeOffset now, bool isDiverged)
+    public RestoreDraft(BackupFile backup, Snapshot present, BackupFile? stored, Node self, DateTimeOffset now, bool isDiverged)
     {
         (_content, State, _now) = (backup.Content.ToDictionary(put => put.Key), backup.ToState(), now.ToUnixTimeMilliseconds());
-        (Backup, Present, Stored) = (State.Snapshot, present, stored);
+        (Source, Backup, Present, Stored, Self) = (backup, State.Snapshot, present, stored, self);
         IsBackupNewer = isDiverged || Backup.Position.IsAfter(present.Position);
         IsFromEarlierRelease = backup.Header.Trust is null;
         var hasDiverged = backup.Header.History is { } history && stored?.Header.History?.Contradicts(history.End) == true;
@@ -26,6 +30,8 @@ internal sealed class RestoreDraft
             Apply(new Transaction { Puts = [.. StoredUnder(removals)] });
     }
 
+    public BackupFile Source { get; }
+
     /// <summary>The registry in the backup, unchanged.</summary>
     public Snapshot Backup { get; }
 
@@ -33,13 +39,20 @@ internal sealed class RestoreDraft
 
     public BackupFile? Stored { get; }
 
+    public Node Self { get; }
+
     /// <summary>The result so far.</summary>
     public RegistryState State { get; }
 
     public IEnumerable<Put> Content => _content.Values;
 
     /// <summary>What the restore changes, for the operator.</summary>
-    public List<string> Changes { get; } = [];
+    public IEnumerable<string> Changes => _changes.Select(change => change.Text);
+
+    /// <summary>False also if the backup has a newer CA, as when it repairs a manager that was rolled back further.</summary>
+    public bool KeepsStoredSecrets => Stored is not null && StartOfAuthority(Stored) >= StartOfAuthority(Source);
+
+    public bool IsAuthorityRotated => Stored?.Authority.CertificatePem != Source.Authority.CertificatePem;
 
     /// <summary>The backup has the higher position, because the present registry is lagging or was rolled back.</summary>
     public bool IsBackupNewer { get; }
@@ -52,6 +65,19 @@ internal sealed class RestoreDraft
 
     /// <summary>Every removal since the backup has a record in <see cref="Content"/>. A cached copy has none.</summary>
     public bool HasRemovalRecords { get; }
+
+    /// <param name="objectId">Of an object that <see cref="RestoredRemovals"/> may yet remove.</param>
+    public void Note(string change, string? objectId = null) => _changes.Add((change, objectId));
+
+    public void Note(IEnumerable<string> changes) => _changes.AddRange(changes.Select(change => (change, (string?)null)));
+
+    /// <summary>Takes back what the merge policies have said about an object.</summary>
+    public void NoteRemoval(string objectId, string? change)
+    {
+        _changes.RemoveAll(one => one.ObjectId == objectId);
+        if (change is not null)
+            Note(change);
+    }
 
     public bool Has(string key) => _content.ContainsKey(key);
 
@@ -73,4 +99,6 @@ internal sealed class RestoreDraft
         foreach (var key in transaction.Deletes)
             _content.Remove(key);
     }
+
+    private static DateTime StartOfAuthority(BackupFile file) => TrustBundle.Parse(file.Authority.CertificatePem)[0].NotBefore;
 }

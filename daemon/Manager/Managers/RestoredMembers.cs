@@ -3,69 +3,37 @@ using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Managers;
 
-/// <summary>Merges the members of a backup and of the present registry: no removal or demotion is undone, and no member is lost.</summary>
+/// <summary>The merge policy for nodes: the later record stays, no demotion is undone, and no member is lost.</summary>
 internal static class RestoredMembers
 {
     private const string Readmission = "it gets back in with 'overlaynet join', without 'leave'";
 
-    /// <param name="self">The manager that restores.</param>
-    public static void Merge(RestoreDraft restore, Node self)
+    public static void Merge(RestoreDraft restore) => restore.Apply(draft =>
     {
-        foreach (var node in restore.Backup.Nodes.Values.Where(node => !restore.Present.Nodes.ContainsKey(node.Id)))
-            MergeMissing(restore, node);
-        // One transaction, because nodes may have exchanged names or addresses.
-        restore.Apply(draft =>
+        foreach (var saved in restore.Backup.Nodes.Values.Where(node => !restore.Present.Nodes.ContainsKey(node.Id)))
         {
-            foreach (var node in restore.Present.Nodes.Values)
-                MergePresent(restore, draft, node, node.Id == self.Id);
-        });
-    }
-
-    /// <summary>A removal cannot be taken back, so it is inferred only where no record could show it.</summary>
-    private static void MergeMissing(RestoreDraft restore, Node node)
-    {
-        var wasRemoved = restore.State.WasRemoved(node.Id) || (restore.ContinuesBackup && !restore.HasRemovalRecords)
-            || restore.Present.Nodes.Values.Any(other =>
-                (other.Name == node.Name || other.Address.Equals(node.Address)) && KeepsPresentRecord(restore, other));
-        if (!wasRemoved && restore.IsBackupNewer && !node.Unadmitted)
-        {
-            restore.Changes.Add($"node {node.Name} is not a member now, and becomes one again from the backup, which is newer");
-            return;
+            var isMember = restore.IsBackupNewer && !saved.Unadmitted;
+            draft.Put(isMember ? saved : ReportedNodes.Unadmitted(saved));
+            restore.Note(isMember ? $"node {saved.Name} is not a member now, and becomes one again from the backup, which is newer"
+                : $"node {saved.Name} is in the backup but not a member now; {Readmission}", saved.Id);
         }
-        restore.Apply(draft => draft.Put(ReportedNodes.Unadmitted(node)));
-        while (wasRemoved && restore.State.Snapshot.Nodes.ContainsKey(node.Id))
-            restore.Apply(draft => NodeRegistry.PlanNodeRemoval(draft, node.Id, node.Name, force: true));
-        restore.Changes.Add(wasRemoved ? $"node {node.Name} was removed after the backup, and stays removed"
-            : $"node {node.Name} is in the backup but not a member now; {Readmission}");
-    }
-
-    /// <summary>False if a newer backup has a later record of the node, or shows that it was removed.</summary>
-    private static bool KeepsPresentRecord(RestoreDraft restore, Node node) => !restore.State.WasRemoved(node.Id)
-        && !(restore.IsBackupNewer && (restore.Backup.Nodes.ContainsKey(node.Id) || restore.IsFromEarlierRelease));
-
-    private static void MergePresent(RestoreDraft restore, Draft draft, Node node, bool isSelf)
-    {
-        var saved = restore.Backup.Nodes.GetValueOrDefault(node.Id);
-        var keepsPresent = KeepsPresentRecord(restore, node);
-        if (saved is null && !keepsPresent)
+        foreach (var present in restore.Present.Nodes.Values)
         {
-            if (!isSelf)
-                restore.Changes.Add($"node {node.Name} was removed before the backup was taken, and is removed again");
-            return;
+            var saved = restore.Backup.Nodes.GetValueOrDefault(present.Id);
+            var kept = Merge(restore, present, saved);
+            draft.Put(kept);
+            foreach (var change in Describe(present, saved, kept))
+                restore.Note($"node {kept.Name} {change}", kept.Id);
         }
-        var (kept, other) = keepsPresent ? (node, saved) : (saved!, node);
-        if (!isSelf && other?.WasDemotedSince(kept) == true)
+    });
+
+    private static Node Merge(RestoreDraft restore, Node present, Node? saved)
+    {
+        var (kept, other) = saved is not null && restore.IsBackupNewer ? (saved, present) : (present, saved);
+        if (kept.Id != restore.Self.Id && other?.WasDemotedSince(kept) == true)
             kept = kept with { Role = NodeRole.Worker, RoleSinceUnixMs = other.RoleSinceUnixMs, Store = null };
         kept = kept with { Conflicts = kept.Conflicts?.Where(one => one.Netns is not null).ToList() };
-        draft.Put(saved is null ? kept : kept with { Labels = saved.Labels, Availability = saved.Availability });
-        draft.Mark(Keys.NodeName(kept.Name), kept.Id);
-        draft.Mark(Keys.NodeAddress(kept.Address), kept.Id);
-        if (saved is not null)
-        {
-            draft.Release(Keys.NodeName(saved.Name));
-            draft.Release(Keys.NodeAddress(saved.Address));
-        }
-        restore.Changes.AddRange(Describe(node, saved, kept).Select(change => $"node {kept.Name} {change}"));
+        return saved is null ? kept : kept with { Labels = saved.Labels, Availability = saved.Availability };
     }
 
     private static IEnumerable<string> Describe(Node present, Node? saved, Node kept)

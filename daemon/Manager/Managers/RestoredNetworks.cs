@@ -3,7 +3,7 @@ using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Managers;
 
-/// <summary>Keeps a restore from turning encryption off, and from changing a network in a way that disconnects its containers.</summary>
+/// <summary>The merge policy for networks: the backup's settings, unless they turn encryption off or disconnect containers.</summary>
 internal static class RestoredNetworks
 {
     public static void Merge(RestoreDraft restore)
@@ -21,7 +21,7 @@ internal static class RestoredNetworks
             if (network.Name == saved.Name || !restore.Present.EndpointsOf(network).Any())
                 continue;
             restore.Apply(draft => ReportedNetworks.PlanName(draft, network));
-            restore.Changes.Add(restore.State.Snapshot.Networks[network.Id].Name == network.Name
+            restore.Note(restore.State.Snapshot.Networks[network.Id].Name == network.Name
                 ? $"network {network.Name} is called {saved.Name} in the backup, and keeps its name for its running containers"
                 : $"network {network.Name} is called {saved.Name} again, and its containers get new interfaces");
         }
@@ -32,7 +32,7 @@ internal static class RestoredNetworks
         if (network.Encrypted)
         {
             restore.Apply(draft => ReportedNetworks.PlanEncryption(draft, network));
-            restore.Changes.Add($"network {network.Name} was encrypted after the backup, and stays encrypted");
+            restore.Note($"network {network.Name} was encrypted after the backup, and stays encrypted");
             return;
         }
         var unable = string.Join(", ", restore.Present.DataNodes.Where(node => NodeTunnel.Of(node) is null)
@@ -41,11 +41,11 @@ internal static class RestoredNetworks
         if (unable.Length > 0 && restore.ContinuesBackup)
         {
             restore.Apply(draft => draft.Put(saved with { Encrypted = false }));
-            restore.Changes.Add($"encryption of network {network.Name} was turned off after the backup, and stays off, " +
+            restore.Note($"encryption of network {network.Name} was turned off after the backup, and stays off, " +
                 $"because these nodes have no WireGuard: {unable}");
             return;
         }
-        restore.Changes.Add($"network {network.Name} is encrypted again, which interrupts its traffic briefly" +
+        restore.Note($"network {network.Name} is encrypted again, which interrupts its traffic briefly" +
             (unable.Length > 0 ? $"; these nodes have no WireGuard, so their containers are disconnected from it: {unable}" : ""));
     }
 }

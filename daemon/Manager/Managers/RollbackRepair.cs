@@ -104,7 +104,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
         // A rollback that restarted no manager left no mark on the timelines.
         var isVisible = newest.Incarnation != current || recovery.SurvivingTimeline is not null;
         var from = isVisible ? recovery.History! : recovery.History! with { Revision = recovery.Base!.Revision };
-        var lineage = registry.Divergence.Lineage.Then(new(next, from, own.Configuration, own.Secrets));
+        var lineage = registry.Divergence.Lineage.Then(next, from, own);
         // Further nodes are listed when they ask again. These few keep the configuration from being changed until then.
         var reports = all.Where(one => one.Node is not null && lineage.Judge(one.Copy, own) == CopyVerdict.Diverged).Take(Draft.MaxChunk)
             .Select(one => DivergenceReport.Of(one.Node!, one.Copy).ToPut());
@@ -128,7 +128,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
             || !rivals.TrueForAll(rival => rival.Incarnation == current.Incarnation && string.CompareOrdinal(token, rival.Token) < 0))
             return;
         var (next, own) = (StoreIdentity.Next(current.Incarnation, time.GetUtcNow()), await registry.Divergence.DescribeAsync(cancel));
-        var lineage = registry.Divergence.Lineage.Then(new(next, registry.History.Summary, own.Configuration, own.Secrets));
+        var lineage = registry.Divergence.Lineage.Then(next, registry.History.Summary, own);
         await store.RaiseIncarnationAsync(current.Incarnation, next, new Transaction
         {
             Puts = [RecoveryRecord.Of(current, recovery.Base ?? current.Position, recovery.History).ToPut(), lineage.ToPut()],

@@ -63,7 +63,7 @@ internal sealed partial class StoreArchive(string stateDirectory, TimeProvider t
     public IEnumerable<PartStatus> Parts()
     {
         List<string> notes = [];
-        var folder = new DirectoryInfo(BackupSchedule.FolderIn(stateDirectory));
+        var folder = new DirectoryInfo(BackupFolder.In(stateDirectory));
         if (Recent(folder.Exists ? folder.GetFiles($"{BackupPrefix}*.backup") : []) is { } backup)
             notes.Add($"this node's previous store is saved as {backup}");
         if (Recent(new DiscardedCopies(stateDirectory).All) is { } copy)

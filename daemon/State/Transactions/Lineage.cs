@@ -43,6 +43,10 @@ internal sealed record Lineage
     public Lineage Then(IncarnationStart start) =>
         this with { Starts = [.. Starts.Append(start).OrderBy(one => one.Incarnation).TakeLast(MaxKept)] };
 
+    /// <param name="source">The registry that the incarnation is made from.</param>
+    public Lineage Then(long incarnation, HistorySummary from, RegistryCopy source) =>
+        Then(new(incarnation, from, source.Configuration, source.Secrets));
+
     /// <summary>The operator has decided for an incarnation: against all nodes' older copies, and against the reported stores.</summary>
     public Lineage Chosen(long incarnation, IEnumerable<DivergenceReport> reports) => this with
     {

@@ -227,7 +227,7 @@ public sealed class RestoreNewerStateTests
 
         reconnect();
         nodes[2].Boot();
-        UntilStatus(nodes[0], "differ for the set of join tokens");
+        UntilStatus(nodes[0], "the join tokens or CAs differ");
         Keep(nodes[0]);
 
         Converge(nodes[0], nodes);

@@ -78,7 +78,11 @@ internal sealed class Invariants
         key[(key.IndexOf('/') + 1)..] is var id && (snapshot.Networks.ContainsKey(id) || snapshot.Vips.ContainsKey(id));
 
     private static bool IsOnDisk(Host host, string key) => Has(host.Daemon?.Follower.Saved ?? host.Disk.CachedCopy, key)
-        || host.Disk.ReadableStores().Any(store => store.Log.Has(key));
+        || host.Disk.ReadableStores().Any(store => store.Log.Has(key) && !IsCatchingUp(host, store));
+
+    /// <summary>A member that has never served may have any part of the data, so it counts as no copy.</summary>
+    private static bool IsCatchingUp(Host host, MemberData store) =>
+        StoreRecord.Load(host.Disk.State) is { Incarnation: 0 } record && host.Disk.Stores.GetValueOrDefault(record.DataDirectory) == store;
 
     /// <summary><c>status</c> names the files of a store that could not be saved as a backup.</summary>
     private static bool IsKeptAside(Host host, string key) => Directory.Exists($"{host.Disk.State}/previous-stores") && IsOnDisk(host, key);
@@ -89,7 +93,7 @@ internal sealed class Invariants
     {
         foreach (var host in _world.Hosts)
         {
-            var folder = BackupSchedule.FolderIn(host.Disk.State);
+            var folder = BackupFolder.In(host.Disk.State);
             if (!Directory.Exists(folder))
                 continue;
             foreach (var file in Directory.GetFiles(folder, "before-*").Where(_readFiles.Add))
