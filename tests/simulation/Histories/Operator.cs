@@ -62,10 +62,12 @@ internal sealed class Operator(World world)
         world.CommandAsync(manager, $"recover --destroyed {string.Join(' ', destroyed)}", async () =>
         {
             NoteSplit();
-            var position = manager.StoredPosition;
+            var (position, store) = (manager.StoredPosition, manager.Daemon!.Manager!.Store);
+            var before = store.Record?.Token;
             var newer = NewerManagers(manager, position);
             Ledger.Read(await manager.Daemon!.Manager!.Recovery.RecoverAsync(new RecoverRequest { Destroyed = destroyed }, default));
-            if (newer.Intersect(NewerManagers(manager, position)).FirstOrDefault() is { } other)
+            // A rolled-back manager that only stops waiting keeps its store, and judges the others' as before.
+            if (store.Record?.Token != before && newer.Intersect(NewerManagers(manager, position)).FirstOrDefault() is { } other)
                 world.Fail("recover", $"{manager.Name} recovers although it reaches {other.Self.NodeName}, which has newer data");
         });
 
@@ -134,11 +136,12 @@ internal sealed class Operator(World world)
     }
 
     /// <summary><c>status</c> prints it as the only repair, so it is no choice, and must not take anything from a node.</summary>
-    private Task<bool> RestoreAsAdvisedAsync(Host host, RestoreRequest request) => world.CommandAsync(host, $"restore {request.File}", async () =>
-    {
-        NoteSplit();
-        Ledger.Read(await host.Daemon!.Manager!.Recovery.RestoreAsync(request, default));
-    });
+    private Task<bool> RestoreAsAdvisedAsync(Host host, RestoreRequest request) =>
+        world.CommandAsync(host, $"restore {request.File}", async () =>
+        {
+            NoteSplit();
+            Ledger.Read(await host.Daemon!.Manager!.Recovery.RestoreAsync(request, default));
+        });
 
     private Task<bool> ChooseAsync(Host host, string command, Func<Task<StepsReport>> run) => world.CommandAsync(host, command, async () =>
     {
