@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using OverlayNet.Simulation.Histories;
 using OverlayNet.Simulation.Machines;
+using OverlayNet.Simulation.Scenarios;
 using OverlayNet.Simulation.Time;
 
 namespace OverlayNet.Simulation;
@@ -14,12 +15,15 @@ internal static class Program
                OverlayNet.Simulation soak FIRST-SEED MINUTES  the same for a time
                OverlayNet.Simulation shrink SEED              find the fewest steps that give the same violation
                OverlayNet.Simulation replay SEED [STEP,...]   print a history, or some of its steps, with the daemons' logs
+               OverlayNet.Simulation scenarios [NAME]         run the written scenarios, or print one with the daemons' logs
         """;
 
     private const int Steps = 100;
     private static readonly TimeSpan MaxRealTime = TimeSpan.FromSeconds(30);
     private static string _directory = "";
-    private static volatile History? _running;
+    
+    // Another string for each history or scenario.
+    private static volatile string? _running;
 
     public static int Main(string[] args)
     {
@@ -30,11 +34,11 @@ internal static class Program
         _directory = Path.Combine(Directory.Exists("/dev/shm") ? "/dev/shm" : Path.GetTempPath(), $"overlaynet-{Guid.NewGuid():N}");
         var run = Task.Run(() => RunAsync(args));
         // A loop that never waits holds up the clock and the pool's only thread, so only this thread can report it.
-        for (History? before = null; Task.WaitAny([run], MaxRealTime) < 0; before = _running)
+        for (string? before = null; Task.WaitAny([run], MaxRealTime) < 0; before = _running)
         {
             if (!ReferenceEquals(before, _running))
                 continue;
-            Console.WriteLine($"seed {before?.Seed} violates progress: something repeats without waiting");
+            Console.WriteLine($"{before} violates progress: something repeats without waiting");
             Directory.Delete(_directory, recursive: true);
             return 1;
         }
@@ -44,6 +48,9 @@ internal static class Program
     private static async Task<int> RunAsync(string[] args)
     {
         Disk.DropCapabilities();
+        if (args is ["scenarios", .. var names]
+            && Scenario.All.Where(one => names is [] || names.Contains(one.Name)).ToList() is [_, ..] some)
+            return await RunScenariosAsync(some, isTraced: names is not []);
         var numbers = args.Skip(1).SelectMany(argument => argument.Split(','))
             .Select(text => int.TryParse(text, CultureInfo.InvariantCulture, out var number) ? number : -1).ToArray();
         var begun = Stopwatch.StartNew();
@@ -68,8 +75,22 @@ internal static class Program
     private static Task<Outcome> RunAsync(int seed, IEnumerable<int>? kept = null, bool isTraced = false)
     {
         var history = HistoryGenerator.Generate(seed, Steps);
-        _running = kept is null ? history : history with { Steps = [.. kept.Select(step => history.Steps[step])] };
-        return HistoryRun.RunAsync(_running, _directory, isTraced);
+        _running = $"seed {seed}";
+        return HistoryRun.RunAsync(kept is null ? history : history with { Steps = [.. kept.Select(step => history.Steps[step])] },
+            _directory, isTraced);
+    }
+
+    private static async Task<int> RunScenariosAsync(List<Scenario> scenarios, bool isTraced)
+    {
+        var failures = 0;
+        foreach (var scenario in scenarios)
+        {
+            _running = scenario.Name;
+            var violation = await scenario.RunAsync(_directory, isTraced);
+            Console.WriteLine($"{scenario.Name} {(violation is null ? "passes" : $"violates {violation.Invariant}: {violation.Detail}")}");
+            failures += violation is null ? 0 : 1;
+        }
+        return failures == 0 ? 0 : 1;
     }
 
     private static async Task<int> RunAllAsync(IEnumerable<int> seeds)

@@ -25,10 +25,10 @@ internal sealed class Operator(World world)
             async () => Ledger.Writes[Kinds.Network.Key((await manager.CallAsync(NetworksApi.Create, request)).Id)] = request.Name);
     }
 
-    public Task CreateVipAsync(Host manager, Host first, Host second)
+    public Task<bool> CreateVipAsync(Host manager, Host first, Host second)
     {
         if (_vips == MaxVips)
-            return Task.CompletedTask;
+            return Task.FromResult(false);
         var request = new VipCreateRequest
         {
             Name = $"vip{++_vips}",
@@ -41,27 +41,37 @@ internal sealed class Operator(World world)
             async () => Ledger.Writes[Kinds.Vip.Key((await manager.CallAsync(VipsApi.Create, request)).Id)] = request.Name);
     }
 
-    public Task RotateTokenAsync(Host manager) => world.CommandAsync(manager, "token rotate worker", async () =>
+    /// <param name="network">Null: any.</param>
+    public Task<bool> StartContainerAsync(Host host, string name, Network? network = null) => world.CommandAsync(host, $"run {name}",
+        () => host.StartContainerAsync(name, network ?? host.Daemon!.Follower.Current.Networks.Values.First()));
+
+    public Task<bool> RotateTokenAsync(Host manager) => world.CommandAsync(manager, "token rotate worker", async () =>
     {
         var before = await manager.CallAsync(TokensApi.Show);
         await manager.CallAsync(TokensApi.Rotate.With(("role", "worker")));
         Ledger.Revoked.Add(before.Worker);
     });
 
-    public Task BackupAsync(Host manager) => world.CommandAsync(manager, "backup", async () =>
+    public Task<bool> RotateAuthorityAsync(Host manager) =>
+        world.CommandAsync(manager, "ca rotate", () => manager.CallAsync(ClusterApi.RotateAuthority));
+
+    public Task<bool> SetRoleAsync(Host manager, Host node, NodeRole role) => world.CommandAsync(manager, $"make {node.Name} a {role}",
+        () => manager.CallAsync((role == NodeRole.Manager ? NodesApi.Promote : NodesApi.Demote).For(node.Name)));
+
+    public Task<bool> BackupAsync(Host manager) => world.CommandAsync(manager, "backup", async () =>
     {
         var file = Path.Combine(world.Directory, $"{++_backups}.backup");
         await manager.Daemon!.Manager!.Recovery.BackupAsync(file, default);
         Backup = file;
     });
 
-    public Task RestoreAsync(Host host, RestoreRequest request) => ChooseAsync(host, $"restore {request.File}",
+    public Task<bool> RestoreAsync(Host host, RestoreRequest request) => ChooseAsync(host, $"restore {request.File}",
         () => host.Daemon is { } daemon ? daemon.Manager!.Recovery.RestoreAsync(request, default) : host.RestoreAsync(request.File));
 
-    public Task RecoverAsync(Host manager, IReadOnlyList<string> destroyed) =>
+    public Task<bool> RecoverAsync(Host manager, IReadOnlyList<string> destroyed) =>
         world.CommandAsync(manager, $"recover --destroyed {string.Join(' ', destroyed)}", async () =>
         {
-            NoteSplit();
+            world.NoteSplit();
             var (position, store) = (manager.StoredPosition, manager.Daemon!.Manager!.Store);
             var before = store.Record?.Token;
             var newer = NewerManagers(manager, position);
@@ -71,16 +81,9 @@ internal sealed class Operator(World world)
                 world.Fail("recover", $"{manager.Name} recovers although it reaches {other.Self.NodeName}, which has newer data");
         });
 
-    public Task ConvergeAsync(Host manager, ConvergeRequest request) =>
+    public Task<bool> ConvergeAsync(Host manager, ConvergeRequest request) =>
         ChooseAsync(manager, request.Keep ? "converge --keep" : $"converge --take {request.Take}",
             () => manager.Daemon!.Manager!.Convergence.RunAsync(request, "local", default));
-
-    /// <summary>A second registry may exist from now on, which does not know the running containers.</summary>
-    public void NoteSplit()
-    {
-        Ledger.SplitAt = world.Now;
-        Ledger.Forgettable.UnionWith(world.Hosts.SelectMany(host => host.Containers.Keys));
-    }
 
     /// <summary>The commands that <c>status</c> prints on any host, without those that give up a host that still has its disk.</summary>
     public List<(Host Host, string Command)> Advice() =>
@@ -124,11 +127,11 @@ internal sealed class Operator(World world)
         };
     }
 
-    public Task RemoveNodeAsync(Host manager, string name) =>
+    public Task<bool> RemoveNodeAsync(Host manager, string name) =>
         world.CommandAsync(manager, $"node rm --force {name}", () => manager.CallAsync(NodesApi.Remove.For(name).With(("force", "true"))));
 
     /// <summary>With the token for the role that the manager has for a node of that name.</summary>
-    public Task JoinAsync(Host host, Host manager)
+    public Task<bool> JoinAsync(Host host, Host manager)
     {
         var known = manager.Daemon?.Registry?.Current.Nodes.Values.FirstOrDefault(node => node.Name == host.Name);
         var role = known?.Role == NodeRole.Manager ? NodeRole.Manager : host.Daemon?.Self.Role ?? NodeRole.Worker;
@@ -139,13 +142,13 @@ internal sealed class Operator(World world)
     private Task<bool> RestoreAsAdvisedAsync(Host host, RestoreRequest request) =>
         world.CommandAsync(host, $"restore {request.File}", async () =>
         {
-            NoteSplit();
+            world.NoteSplit();
             Ledger.Read(await host.Daemon!.Manager!.Recovery.RestoreAsync(request, default));
         });
 
     private Task<bool> ChooseAsync(Host host, string command, Func<Task<StepsReport>> run) => world.CommandAsync(host, command, async () =>
     {
-        NoteSplit();
+        world.NoteSplit();
         Ledger.Choosing++;
         // The command may have had its effect although it fails, or its daemon is killed.
         using var end = new EndOfChoice(world, host);

@@ -31,6 +31,9 @@ internal sealed class World
     /// <summary>The first one ends the history.</summary>
     public Violation? Violation { get; private set; }
 
+    /// <summary>Why the last command that failed did.</summary>
+    public string Refusal { get; private set; } = "";
+
     /// <summary>Of everything that was noted. Two runs of a history give the same.</summary>
     public int Fingerprint => _trace.ToHashCode();
 
@@ -53,6 +56,13 @@ internal sealed class World
         _trace.Add((Now, text.Replace(Directory, "", StringComparison.Ordinal)));
         if (_isTraced)
             Console.WriteLine($"{Now.TotalSeconds,7:0.0} {text}");
+    }
+
+    /// <summary>A second registry may exist from now on, which does not know the running containers.</summary>
+    public void NoteSplit()
+    {
+        Ledger.SplitAt = Now;
+        Ledger.Forgettable.UnionWith(Hosts.SelectMany(host => host.Containers.Keys));
     }
 
     public void Fail(string invariant, string detail)
@@ -79,6 +89,7 @@ internal sealed class World
         catch (Exception e) when (e is RegistryException { Status: not 500 } or HttpRequestException or IOException
             || (e is UnauthorizedAccessException && host.Disk.IsFull))
         {
+            Refusal = $"{e.Message}; {(e as RegistryException)?.Error.Remedy}";
             Note($"{host.Name}$ {command}: {e.Message}");
         }
         catch (Exception e)

@@ -2,6 +2,7 @@ using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Simulation.Etcd;
 using OverlayNet.Simulation.Machines;
+using OverlayNet.Simulation.Scenarios;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Managers;
 using Xunit.Abstractions;
@@ -20,6 +21,15 @@ public sealed class SimulatedStoreConformance : StoreConformance
 /// </summary>
 public sealed class SimulationTests(ITestOutputHelper output)
 {
+    private static readonly Lazy<CommandResult> Scenarios = new(() => Simulate(TimeSpan.FromMinutes(5), "scenarios"));
+
+    public static TheoryData<string> ScenarioNames => [.. Scenario.All.Select(scenario => scenario.Name)];
+
+    [Theory]
+    [MemberData(nameof(ScenarioNames))]
+    public void A_written_scenario_passes(string name) =>
+        Assert.Equal($"{name} passes", Scenarios.Value.Lines.Single(line => line.StartsWith($"{name} ", StringComparison.Ordinal)));
+
     [Fact]
     public void Fixed_seeds_violate_nothing_and_give_the_same_histories_every_time()
     {
@@ -38,9 +48,12 @@ public sealed class SimulationTests(ITestOutputHelper output)
         Assert.DoesNotMatch(" [0-4](,|$)", steps);
     }
 
+    private static CommandResult Simulate(TimeSpan timeout, params string[] arguments) =>
+        Commands.Run(timeout, "dotnet", [typeof(FakeRaft).Assembly.Location, .. arguments]);
+
     private CommandResult Run(TimeSpan timeout, params string[] arguments)
     {
-        var result = Commands.Run(timeout, "dotnet", [typeof(FakeRaft).Assembly.Location, .. arguments]);
+        var result = Simulate(timeout, arguments);
         output.WriteLine(result.Output);
         return result.Succeeded();
     }

@@ -1,0 +1,109 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.StateFiles;
+using static OverlayNet.Simulation.Machines.Lan;
+
+namespace OverlayNet.Simulation.Scenarios;
+
+internal static class RestoreScenarios
+{
+    [Cluster(4, 0)]
+    public static async Task Recover_on_the_staler_of_two_survivors_is_refused(Script s)
+    {
+        s.Faults.PowerOff(s[1]);
+        await s.WaitAsync(5);
+        var hasLater = await s.CreateNetworkAsync(s[2]);
+        s.Faults.Destroy(s[3]);
+        s.Faults.Destroy(s[4]);
+        s.Faults.PowerOff(s[3]);
+        s.Faults.PowerOff(s[4]);
+        s.Faults.Boot(s[1]);
+        await s.UntilAsync(() => s[1].Daemon!.Follower.Committed.Networks.Count == 1);
+
+        await s.RefusedAsync(s.Commands.RecoverAsync(s[1], ["node3", "node4"]), "manager node2 has newer cluster state");
+
+        await s.DoAsync(s.Commands.RecoverAsync(s[2], ["node3", "node4"]));
+        await s.DoAsync(s.Commands.RemoveNodeAsync(s[2], "node3"));
+        await s.DoAsync(s.Commands.RemoveNodeAsync(s[2], "node4"));
+        await s.ConvergeAsync();
+        s.Expect(hasLater());
+    }
+
+    [Cluster(3, 0)]
+    public static async Task A_majority_keeps_its_store_when_a_manager_that_was_cut_off_has_recovered(Script s)
+    {
+        s.Faults.ClosePorts(s[3], ApiPort, EtcdClientPort, EtcdPeerPort);
+        await s.WaitAsync(10);
+        var hasLater = await s.CreateNetworkAsync(s[1]);
+        await s.DoAsync(s.Commands.RecoverAsync(s[3], ["node1", "node2"]));
+
+        s.Faults.Heal();
+
+        await s.UntilStatusAsync(s[1], "its own has changes that the other managers lack");
+        await s.ChooseAsync(s[3], take: s[1]);
+        await s.ConvergeAsync();
+        s.Expect(hasLater());
+    }
+
+    [Cluster(1, 1)]
+    public static async Task The_restore_that_status_names_removes_no_network(Script s)
+    {
+        var hasLater = await s.CreateNetworkAsync(s[1]);
+        s.Faults.LoseStore(s[1]);
+
+        await s.RepairAsync(s[1], "restore");
+
+        await s.ConvergeAsync();
+        s.Expect(hasLater());
+    }
+
+    [Cluster(3, 0)]
+    public static Task The_other_managers_wait_for_one_that_loses_power_right_after_its_restore(Script s) =>
+        FailAfterRestoreAsync(s, s.Faults.PowerOff);
+
+    [Cluster(3, 0)]
+    public static Task The_other_managers_wait_for_one_that_loses_its_daemon_right_after_its_restore(Script s) =>
+        FailAfterRestoreAsync(s, s.Faults.KillDaemon);
+
+    [Cluster(1, 1)]
+    public static async Task A_manager_whose_promotion_a_restore_undoes_saves_its_registry(Script s)
+    {
+        await s.SetRoleAsync(s[1], s[2], NodeRole.Manager);
+        var hasNewer = await s.CreateNetworkAsync(s[1]);
+        s.Faults.KillDaemon(s[2]);
+        s.Faults.Destroy(s[1]);
+        await s.DoAsync(s.RestoreAsync(s[1]));
+
+        s.Faults.Boot(s[2]);
+
+        await s.UntilAsync(() => s[2].Daemon!.Self.Role == NodeRole.Worker);
+        await s.DoAsync(s.RestoreAsync(s[1], Directory.GetFiles(BackupFolder.In(s[2].Disk.State), "before-demotion-*").Single()));
+        s.Expect(hasNewer());
+    }
+
+    [Cluster(2, 0)]
+    public static async Task A_manager_without_data_leaves_the_restore_to_one_that_knows_the_revocations(Script s)
+    {
+        s.Faults.LoseStore(s[2]);
+        await s.UntilStatusAsync(s[2], "manager node1 has the newest data");
+
+        await s.RefusedAsync(s.RestoreAsync(s[2]), "do that on node1");
+
+        await s.RepairAsync(s[1], "recover");
+    }
+
+    private static async Task FailAfterRestoreAsync(Script s, Action<Daemons.Host> fail)
+    {
+        await s.DoAsync(s.Commands.BackupAsync(s[3]));
+        var hasLater = await s.CreateNetworkAsync(s[1]);
+        await s.DoAsync(s.RestoreAsync(s[3]));
+
+        fail(s[3]);
+
+        await s.UntilStatusAsync(s[1], "recover --destroyed node3");
+        await s.WaitAsync(30);
+        await s.RefusedAsync(s.Commands.CreateNetworkAsync(s[1]), "has missed a restore");
+        await s.RefusedAsync(s.Commands.CreateNetworkAsync(s[2]), "has missed a restore");
+        await s.ConvergeAsync();
+        s.Expect(!hasLater() && s.Hosts.Select(host => host.Daemon!.Manager!.Store.Record!.Token).Distinct().Count() == 1);
+    }
+}

@@ -1,0 +1,175 @@
+using OverlayNet.Contracts;
+using static OverlayNet.Simulation.Machines.Lan;
+
+namespace OverlayNet.Simulation.Scenarios;
+
+internal static class RollbackScenarios
+{
+    [Cluster(1, 1)]
+    public static async Task A_worker_keeps_a_floating_VIP_that_its_manager_has_lost(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.DoAsync(s.Commands.CreateVipAsync(s[1], s[2], s[2]));
+        await s.UntilAsync(() => s[2].Fences!.Open.Any());
+
+        s.Faults.RollBack(s[1]);
+
+        await s.UntilStatusAsync(s[1], "only node2 has floating VIP vip1");
+        await s.WaitAsync(60);
+        s.Expect(s[2].Fences!.Open.Any());
+        await s.ChooseAsync(s[1], take: s[2]);
+    }
+
+    [Cluster(1, 1)]
+    public static async Task A_rollback_of_lease_renewals_alone_needs_no_command(Script s)
+    {
+        await s.DoAsync(s.Commands.CreateVipAsync(s[1], s[2], s[2]));
+        await s.UntilAsync(() => s[2].Fences!.Open.Any());
+        s.Faults.SnapshotDisks();
+        await s.WaitAsync(20);
+
+        s.Faults.RollBack(s[1]);
+
+        await s.WaitAsync(30);
+        s.Expect(s[2].Fences!.Open.Any());
+    }
+
+    [Cluster(1, 3)]
+    public static async Task The_first_manager_rolled_back_to_when_it_was_alone_yields_to_the_majority(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.SetRoleAsync(s[1], s[2], NodeRole.Manager);
+        await s.SetRoleAsync(s[1], s[3], NodeRole.Manager);
+        var (hasLater, generation) = (await s.CreateNetworkAsync(s[2]), s.Registry.Incarnation);
+
+        s.Faults.RollBack(s[1]);
+
+        await s.ConvergeAsync();
+        s.Expect(hasLater() && s.Registry.Incarnation == generation && s[1].Daemon!.Manager!.Store.Record is not null);
+    }
+
+    [Cluster(1, 2)]
+    public static async Task A_rolled_back_manager_leaves_the_repair_to_a_newer_one_without_a_majority(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.SetRoleAsync(s[1], s[3], NodeRole.Manager);
+        await s.DoAsync(s.Commands.RotateTokenAsync(s[1]));
+        var token = await s.WorkerTokenAsync(s[1]);
+
+        s.Faults.RollBack(s[1]);
+
+        await s.UntilStatusAsync(s[1], "manager node3 has newer data");
+        await s.RefusedAsync(s.Commands.CreateNetworkAsync(s[1]), "was rolled back");
+        await s.RepairAsync(s[3], "recover");
+        await s.ConvergeAsync();
+        s.Expect(await s.WorkerTokenAsync(s[1]) == token);
+    }
+
+    [Cluster(3, 1)]
+    public static async Task A_member_that_missed_the_rollback_of_the_majority_is_rebuilt(Script s)
+    {
+        await s.CreateNetworkAsync(s[1]);
+        s.Faults.SnapshotDisks();
+        var generation = s.Registry.Incarnation;
+        await s.DoAsync(s.Commands.StartContainerAsync(s[4], "far"));
+        await s.DoAsync(s.Commands.StartContainerAsync(s[3], "near"));
+        s.Faults.ClosePorts(s[3], ApiPort, EtcdClientPort, EtcdPeerPort);
+        s.Faults.RollBack(s[1], s[2]);
+        await s.UntilAsync(() => s[1].Daemon!.Registry?.Current.Incarnation > generation);
+
+        await s.ConvergeAsync();
+
+        s.Expect(s.Registry.Endpoints.Values.Count(endpoint => endpoint.Name is "far" or "near") == 2);
+    }
+
+    [Cluster(3, 0)]
+    public static async Task A_demoted_manager_stays_a_worker_when_the_others_are_rolled_back(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.SetRoleAsync(s[1], s[3], NodeRole.Worker);
+
+        s.Faults.RollBack(s[1], s[2]);
+        await s.ChooseAsync(s[1], take: null);
+
+        await s.ConvergeAsync();
+        s.Expect(s.Registry.Managers.Count() == 2 && !s[3].Disk.ReadableStores().Any());
+    }
+
+    [Cluster(3, 1)]
+    public static async Task A_newer_backup_repeats_a_demotion_that_a_rollback_of_all_managers_lost(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.SetRoleAsync(s[1], s[3], NodeRole.Worker);
+        await s.DoAsync(s.Commands.BackupAsync(s[1]));
+        s.Faults.RollBack(s[1], s[2], s[3]);
+        await s.UntilStatusAsync(s[1], "has diverged");
+
+        await s.DoAsync(s.RestoreAsync(s[1]));
+
+        await s.ConvergeAsync();
+        s.Expect(s.Registry.Managers.Count() == 2 && !s[3].Disk.ReadableStores().Any());
+    }
+
+    [Cluster(1, 2)]
+    public static async Task A_node_that_only_missed_the_move_to_etcd_reveals_no_rollback(Script s)
+    {
+        s.Faults.ClosePorts(s[3], ApiPort);
+        await s.CreateNetworkAsync(s[1]);
+        await s.SetRoleAsync(s[1], s[2], NodeRole.Manager);
+        var generation = s.Registry.Incarnation;
+
+        await s.ConvergeAsync();
+
+        s.Expect(s.Registry.Incarnation == generation);
+    }
+
+    [Cluster(3, 0)]
+    public static async Task A_member_with_a_later_generation_than_the_majority_offers_its_store(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.CreateNetworkAsync(s[1]);
+        s.Faults.PowerOff(s[3]);
+        s.Faults.RollBack(s[1], s[2]);
+        await s.WaitAsync(10);
+        s.Faults.Boot(s[3]);
+        await s.ChooseAsync(s[1], take: null);
+        await s.ConvergeAsync();
+
+        s.Faults.PowerOff(s[3]);
+        s.Faults.RollBack(s[1], s[2]);
+        await s.WaitAsync(10);
+        s.Faults.Boot(s[3]);
+
+        await s.UntilStatusAsync(s[3], "its own has changes that the other managers lack");
+        await s.ChooseAsync(s[1], take: s[3]);
+    }
+
+    [Cluster(1, 1)]
+    public static async Task A_rollback_of_the_only_manager_across_a_CA_rotation_is_repaired_by_joining_again(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.DoAsync(s.Commands.RotateAuthorityAsync(s[1]));
+        await s.WaitAsync(40);
+        await s.CreateNetworkAsync(s[1]);
+
+        s.Faults.RollBack(s[1]);
+
+        await s.UntilStatusAsync(s[1], "node node2 has another CA");
+        await s.RepairAsync(s[2], "join");
+        await s.ChooseAsync(s[1], take: null);
+    }
+
+    [Cluster(2, 0)]
+    public static async Task Of_two_managers_on_both_sides_of_a_CA_rotation_the_newer_recovers(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.DoAsync(s.Commands.RotateAuthorityAsync(s[1]));
+        await s.WaitAsync(60);
+
+        s.Faults.RollBack(s[1]);
+
+        await s.UntilStatusAsync(s[1], "manager node2 has a newer CA");
+        await s.RepairAsync(s[2], "recover");
+        await s.RepairAsync(s[1], "join");
+    }
+}
