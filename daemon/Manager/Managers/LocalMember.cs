@@ -141,6 +141,9 @@ internal sealed class LocalMember(DaemonOptions options, IdentityHolder identity
         var status = await client.StatusAsync(Address, cancel);
         if (!status.IsLearner)
             return;
+        // etcd takes whichever place has its address. A delayed request of this manager may have replaced the one that it was given.
+        if (!record.IsOfMember(status.Header.MemberId))
+            throw new RegistryStoreException("the local etcd member has taken another place than this manager was given");
         var started = host.Time.GetTimestamp();
         // A learner does not answer questions about members; those it was started with do.
         if (OtherClients(record).ToList() is not [_, ..] voters)

@@ -51,7 +51,7 @@ internal readonly record struct MemberStanding(Standing Standing, long Incarnati
             // One member alone may be a manager that was rolled back to before the others joined.
             var standing = list.Members.FirstOrDefault(member => member.PeerURLs.Contains(place.PeerUrl)) is not { } own
                 ? list.Members.Count > 1 || record.Incarnation == 0 ? Standing.Removed : Standing.Outside
-                : record.InitialState == "existing" && record.DataDirectory != $"etcd-{own.ID:x}" ? Standing.Removed : Standing.Member;
+                : record.IsOfMember(own.ID) ? Standing.Member : Standing.Removed;
             return new(standing, incarnation, identity.Header.Revision);
         }
         catch (GrpcException)

@@ -71,12 +71,13 @@ internal sealed class RestoreDraft
 
     public void Note(IEnumerable<string> changes) => _changes.AddRange(changes.Select(change => (change, (string?)null)));
 
-    /// <summary>Takes back what the merge policies have said about an object.</summary>
+    /// <summary>Replaces what the merge policies have said about an object.</summary>
     public void NoteRemoval(string objectId, string? change)
     {
+        var first = _changes.FindIndex(one => one.ObjectId == objectId);
         _changes.RemoveAll(one => one.ObjectId == objectId);
         if (change is not null)
-            Note(change);
+            _changes.Insert(first < 0 ? _changes.Count : first, (change, null));
     }
 
     public bool Has(string key) => _content.ContainsKey(key);

@@ -97,7 +97,9 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
         if (all.MaxBy(one => one.Copy.Position.Incarnation) is not { Copy.Position: var newest } evidence
             || others.NewestElsewhere > current
             || (destroyed.Count == 0 && newest.Incarnation > current && time.GetElapsedTime(evidence.FirstAt) < NewerGenerationDelay)
-            || WaitsFor(registry).Except(destroyed).Any())
+            || WaitsFor(registry).Except(destroyed).Any()
+            // A manager that has outlived the rollback still has the lost history in memory.
+            || !await registry.ConfirmAsync(cancel))
             return false;
         var next = StoreIdentity.Next(Math.Max(current, newest.Incarnation), time.GetUtcNow());
         var (recovery, own) = (registry.History.RecoveryFrom(newest), await registry.Divergence.DescribeAsync(cancel));

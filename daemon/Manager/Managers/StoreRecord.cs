@@ -63,6 +63,9 @@ public sealed record StoreRecord
         }
     }
 
+    /// <summary>The record of a cluster's first member does not name it, and fits any.</summary>
+    public bool IsOfMember(ulong id) => InitialState != "existing" || DataDirectory == $"etcd-{id:x}";
+
     public void Save(string stateDirectory) => FileIn(stateDirectory).Write(this);
 
     public static void Delete(string stateDirectory) => FileOps.Delete(Path.Combine(stateDirectory, FileName));

@@ -22,6 +22,7 @@ internal sealed partial class RegistryReplica
     private Snapshot _current = Snapshot.Empty;
     private LeaseTable _leases = LeaseTable.Empty;
     private long _nextRevision;
+    private volatile bool _isReloading;
 
     // Cancelled when the store that memory was read from is replaced, which may happen before the watch has begun.
     private CancellationToken _replaced;
@@ -130,9 +131,9 @@ internal sealed partial class RegistryReplica
             while (true)
             {
                 var (advanced, replaced, incarnation) = (NextChange, _replaced, Current.Incarnation);
-                if (replaced.IsCancellationRequested)
+                if (replaced.IsCancellationRequested || _isReloading)
                 {
-                    // The new store's revisions say nothing about what was read from the old one.
+                    // The store's revisions say nothing about what was read from another store, or from another history.
                     await advanced.WaitAsync(limit.Token);
                     continue;
                 }
@@ -188,6 +189,7 @@ internal sealed partial class RegistryReplica
             if (identity.Incarnation <= Current.Incarnation)
                 Feed.Disconnect();
             State.Load(identity, all);
+            _isReloading = false;
             (LoadedAt, Foreign) = (all.Revision, (lastWrite, since));
             Feed.Start(State.Snapshot, since, recent);
             Publish(loadedFrom: replaced);
@@ -280,6 +282,7 @@ internal sealed partial class RegistryReplica
 
     private async Task<long> ReloadAsync(long next, CancellationToken stop)
     {
+        _isReloading = true;
         while (!stop.IsCancellationRequested)
         {
             try
