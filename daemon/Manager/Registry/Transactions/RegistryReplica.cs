@@ -22,7 +22,9 @@ internal sealed partial class RegistryReplica
     private Snapshot _current = Snapshot.Empty;
     private LeaseTable _leases = LeaseTable.Empty;
     private long _nextRevision;
-    private volatile bool _isReloading;
+
+    // Cancelled when memory may be from another history than the store has now, and replaced when that has been read.
+    private volatile CancellationTokenSource _loaded = new();
 
     // Cancelled when the store that memory was read from is replaced, which may happen before the watch has begun.
     private CancellationToken _replaced;
@@ -130,16 +132,20 @@ internal sealed partial class RegistryReplica
         {
             while (true)
             {
-                var (advanced, replaced, incarnation) = (NextChange, _replaced, Current.Incarnation);
-                if (replaced.IsCancellationRequested || _isReloading)
+                var (advanced, replaced, loaded, seen) = (NextChange, _replaced, _loaded, Leases);
+                if (replaced.IsCancellationRequested || loaded.IsCancellationRequested)
                 {
                     // The store's revisions say nothing about what was read from another store, or from another history.
                     await advanced.WaitAsync(limit.Token);
                     continue;
                 }
-                if (await Store.ConfirmAsync(limit.Token) is { } revision)
-                    await ReachAsync(incarnation, revision, limit.Token);
-                if (!replaced.IsCancellationRequested)
+                var revision = await Store.ConfirmAsync(limit.Token);
+                // The watch does not notice that a store has gone back until it reaches the same revision again.
+                if (revision < seen.Revision)
+                    await loaded.CancelAsync();
+                else if (revision is not null)
+                    await ReachAsync(seen.Incarnation, revision.Value, limit.Token);
+                if (!replaced.IsCancellationRequested && !loaded.IsCancellationRequested)
                     return true;
             }
         }
@@ -189,7 +195,6 @@ internal sealed partial class RegistryReplica
             if (identity.Incarnation <= Current.Incarnation)
                 Feed.Disconnect();
             State.Load(identity, all);
-            _isReloading = false;
             (LoadedAt, Foreign) = (all.Revision, (lastWrite, since));
             Feed.Start(State.Snapshot, since, recent);
             Publish(loadedFrom: replaced);
@@ -248,7 +253,7 @@ internal sealed partial class RegistryReplica
         {
             try
             {
-                using var either = CancellationTokenSource.CreateLinkedTokenSource(stop, _replaced);
+                using var either = CancellationTokenSource.CreateLinkedTokenSource(stop, _replaced, _loaded.Token);
                 either.Token.ThrowIfCancellationRequested();
                 await foreach (var batch in Store.WatchAsync("", next, either.Token))
                 {
@@ -267,9 +272,10 @@ internal sealed partial class RegistryReplica
             {
                 return;
             }
-            catch (OperationCanceledException) when (_replaced.IsCancellationRequested)
+            catch (OperationCanceledException) when (_replaced.IsCancellationRequested || _loaded.IsCancellationRequested)
             {
-                Log.WatchBroken(_options.Logger, next, StoreSwitch.ReplacedReason);
+                Log.WatchBroken(_options.Logger, next,
+                    _replaced.IsCancellationRequested ? StoreSwitch.ReplacedReason : "etcd has gone back to an earlier revision");
                 next = await ReloadAsync(next, stop);
             }
             catch (Exception e) when (e is RegistryStoreException or JsonException or FormatException)
@@ -282,7 +288,7 @@ internal sealed partial class RegistryReplica
 
     private async Task<long> ReloadAsync(long next, CancellationToken stop)
     {
-        _isReloading = true;
+        await _loaded.CancelAsync();
         while (!stop.IsCancellationRequested)
         {
             try
@@ -308,7 +314,8 @@ internal sealed partial class RegistryReplica
     {
         Volatile.Write(ref _current, State.Snapshot);
         Volatile.Write(ref _leases, State.Leases);
-        _replaced = loadedFrom ?? _replaced;
+        if (loadedFrom is { } store)
+            (_replaced, _loaded) = (store, new CancellationTokenSource());
         _advanced.Set();
         if (tellWatchers)
             Feed.Signal();
