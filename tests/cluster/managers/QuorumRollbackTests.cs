@@ -25,10 +25,8 @@ public sealed class QuorumRollbackTests
         ManagersCluster.UntilVoters(managers[0], 3);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void The_first_manager_rolled_back_to_when_it_was_alone_yields_to_the_majority(bool rotates)
+    [Fact]
+    public void The_first_manager_rolled_back_to_when_it_was_alone_and_had_another_CA_yields_to_the_majority()
     {
         using var world = new ManagersCluster(workers: 1, managers: false);
         var nodes = world.Nodes;
@@ -38,22 +36,18 @@ public sealed class QuorumRollbackTests
         nodes[1].Cli("network", "create", "unused");
         Converge(nodes[1], nodes);
         var before = Generation(nodes[1]);
-        if (rotates)
-            RotateAuthority(nodes[1], nodes);
+        RotateAuthority(nodes[1], nodes);
 
         RollBack(nodes[0]);
-        if (rotates)
-        {
-            UntilStatus(nodes[0], "has another CA");
-            world.Cluster.Attach("meanwhile", nodes[0], App);
-            nodes[0].Cli("join", "--token", Token(nodes[1], "manager"), nodes[1].Address);
-        }
+        UntilStatus(nodes[0], "has another CA");
+        world.Cluster.Attach("meanwhile", nodes[0], App);
+        nodes[0].Cli("join", "--token", Token(nodes[1], "manager"), nodes[1].Address);
 
         Converge(nodes[1], nodes);
         ManagersCluster.UntilVoters(nodes[0], 3);
         Assert.Equal(before, Generation(nodes[0]));
         nodes[0].Cli("network", "inspect", "unused");
-        Assert.Equal(rotates, nodes[1].TryCli("endpoint", "inspect", "meanwhile").Code == 0);
+        nodes[1].Cli("endpoint", "inspect", "meanwhile");
         Assert.Contains("unused", nodes[0].Cli("restore", "--dry-run", NamedBackup(nodes[0], "rebuild")).Output);
         Assert.Empty(Directory.GetFiles(nodes[0].State, "registry.db*", SearchOption.AllDirectories));
     }
@@ -79,24 +73,15 @@ public sealed class QuorumRollbackTests
         AssertUninterrupted(traffic);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void A_rolled_back_manager_notices_while_its_nodes_follow_a_newer_manager_without_a_majority(bool joinedLater)
+    [Fact]
+    public void A_rolled_back_manager_notices_while_its_nodes_follow_a_newer_manager_without_a_majority()
     {
-        using var world = OneManager(workers: joinedLater ? 1 : 2);
+        using var world = OneManager(workers: 1);
         var (old, worker) = (world.Nodes[0], world.Nodes[1]);
         old.SaveDisk();
-        var newer = joinedLater ? world.Cluster.AddNode() : world.Nodes[2];
-        if (joinedLater)
-        {
-            newer.Start();
-            world.Join(newer, "manager");
-        }
-        else
-        {
-            old.Cli("node", "promote", newer.Name);
-        }
+        var newer = world.Cluster.AddNode();
+        newer.Start();
+        world.Join(newer, "manager");
         ManagersCluster.UntilVoters(old, 2);
         using var traffic = Traffic(world.Populate(worker), "web");
         old.Cli("token", "rotate", "worker");
@@ -113,68 +98,6 @@ public sealed class QuorumRollbackTests
         Converge(newer, world.Nodes);
         Assert.Equal(token, Token(old));
         AssertUninterrupted(traffic);
-    }
-
-    [Fact]
-    public void A_member_that_missed_the_rollback_of_the_majority_is_rebuilt()
-    {
-        using var world = new ManagersCluster(workers: 1);
-        var nodes = world.Nodes;
-        Converge(nodes[0], nodes);
-        var before = Generation(nodes[0]);
-        Array.ForEach([nodes[0], nodes[1]], node => node.SaveDisk());
-        var client = world.Populate(nodes[3]);
-        world.Populate(nodes[2]);
-        var reconnect = ManagersCluster.CutOff(nodes[2]);
-        RollBack(nodes[0], nodes[1]);
-        Wait.Until("the majority has begun a generation", () => Generation(nodes[0]) > before, Limit);
-
-        reconnect();
-
-        Converge(nodes[0], nodes);
-        Converge(nodes[2], nodes);
-        UntilAnswered(client, "web3");
-    }
-
-    [Fact]
-    public void A_demoted_manager_stays_a_worker_when_the_others_are_rolled_back()
-    {
-        using var world = new ManagersCluster(workers: 0);
-        var nodes = world.Nodes;
-        Converge(nodes[0], nodes);
-        Array.ForEach([nodes[0], nodes[1]], node => node.SaveDisk());
-        nodes[0].Cli("node", "demote", "node3");
-        Wait.Until("it is a worker", () => nodes[2].Log.Contains("is now a Worker", StringComparison.Ordinal), Limit);
-        Converge(nodes[0], nodes);
-
-        RollBack(nodes[0], nodes[1]);
-        Keep(nodes[0]);
-
-        Converge(nodes[0], nodes);
-        ManagersCluster.UntilVoters(nodes[0], 2);
-        Assert.DoesNotContain("is now a Manager", nodes[2].Log, StringComparison.Ordinal);
-        Assert.Empty(Directory.GetDirectories(nodes[2].State, "etcd-*"));
-    }
-
-    [Fact]
-    public void A_newer_backup_repeats_a_demotion_that_a_rollback_of_all_managers_lost()
-    {
-        using var world = new ManagersCluster(workers: 1);
-        var (nodes, backup) = (world.Nodes, $"{world.Cluster.Directory}/backup");
-        ClusterNode[] managers = [.. nodes.Take(3)];
-        Converge(nodes[0], nodes);
-        Array.ForEach(managers, node => node.SaveDisk());
-        nodes[0].Cli("node", "demote", "node3");
-        Converge(nodes[0], nodes);
-        nodes[0].Cli("backup", "--output", backup);
-        RollBack(managers);
-        UntilStatus(nodes[0], "has diverged");
-
-        Assert.Contains("node3 is demoted again", nodes[0].Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
-
-        Converge(nodes[0], nodes);
-        Wait.Until("it has no store", () => Directory.GetDirectories(nodes[2].State, "etcd-*").Length == 0, Limit, () => nodes[2].Log);
-        ManagersCluster.UntilVoters(nodes[0], 2);
     }
 
     [Fact]

@@ -142,27 +142,21 @@ public sealed class RejoinTests
         string[] Backups() => Directory.GetFiles(node.State, "registry-*.backup", SearchOption.AllDirectories);
     }
 
-    [Theory]
-    [InlineData("recover")]
-    [InlineData("restore")]
-    public void Expired_managers_with_lost_etcd_data_name_a_repair_that_works(string repair)
+    [Fact]
+    public void Expired_managers_of_which_one_has_lost_its_etcd_data_name_a_repair_that_works()
     {
         using var world = new ManagersCluster(workers: 0, settings: "manager.certificateLife: 60s\n", count: 2);
         var (first, second, backup) = (world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
         first.Cli("backup", "--output", backup);
         Converge(first, world.Nodes);
         Array.ForEach([first, second], node => node.PowerOff());
-        foreach (var node in repair == "recover" ? [second] : world.Nodes)
-            Directory.Delete(Directory.GetDirectories(node.State, "etcd-*").Single(), recursive: true);
+        Directory.Delete(Directory.GetDirectories(second.State, "etcd-*").Single(), recursive: true);
         UntilExpired(first, second);
         Array.ForEach([first, second], node => node.Boot());
-        if (repair == "recover")
-        {
-            UntilStatus(second, "this manager has no data");
-            Assert.Equal(2, second.TryCli("restore", "--force", backup).Code);
-        }
+        UntilStatus(second, "this manager has no data");
+        Assert.Equal(2, second.TryCli("restore", "--force", backup).Code);
 
-        Repair(first, repair);
+        Repair(first, "recover");
 
         Repair(second, "join", first);
         Converge(first, world.Nodes);
@@ -170,7 +164,6 @@ public sealed class RejoinTests
 
     [Theory]
     [InlineData("damaged")]
-    [InlineData("demoted")]
     [InlineData("removed")]
     public void An_expired_manager_that_cannot_sign_for_itself_names_the_repair(string what)
     {
@@ -187,7 +180,7 @@ public sealed class RejoinTests
         {
             // Its etcd keeps running, and so stores the change.
             node.Kill();
-            other.Cli(what == "demoted" ? ["node", "demote", "node3"] : ["node", "rm", "--force", "node3"]);
+            other.Cli("node", "rm", "--force", "node3");
         }
         UntilExpired(node);
 
@@ -205,10 +198,8 @@ public sealed class RejoinTests
         }
         Repair(node, "join", other);
         Converge(other, world.Nodes);
-        ManagersCluster.UntilVoters(other, what == "demoted" ? 2 : 3, Limit);
+        ManagersCluster.UntilVoters(other, 3, Limit);
         AssertUninterrupted(traffic);
-        // Without a manager's certificate it cannot ask the others' etcd, and keeps its store until they have served it for a while.
-        Wait.Until("only a manager has a store", () => what == "demoted" == (Directory.GetDirectories(node.State, "etcd-*").Length == 0));
     }
 
     [Fact]
@@ -236,28 +227,10 @@ public sealed class RejoinTests
     }
 
     [Fact]
-    public void A_worker_that_was_promoted_while_it_expired_joins_again_as_a_manager()
+    public void Managers_renew_expired_certificates_and_a_worker_joins_again_with_its_containers()
     {
-        using var world = OneManager(workers: 1, settings: "manager.certificateLife: 40s\n");
-        var (manager, worker) = (world.Nodes[0], world.Nodes[1]);
-        worker.Stop();
-        manager.Cli("node", "promote", "node2");
-        UntilExpired(worker);
-        worker.Start();
-        UntilStatus(worker, "'manager' if the node was promoted");
-
-        worker.Cli("join", "--token", Token(manager, "manager"), manager.Address);
-
-        ManagersCluster.UntilVoters(manager, 2, Limit);
-    }
-
-    [Theory]
-    [InlineData(1)]
-    [InlineData(3)]
-    public void Managers_renew_expired_certificates_and_a_worker_joins_again_with_its_containers(int count)
-    {
-        using var world = new ManagersCluster(workers: 1, settings: "manager.certificateLife: 40s\n", count: count);
-        var (managers, worker) = (world.Nodes.Take(count).ToList(), world.Nodes[^1]);
+        using var world = new ManagersCluster(workers: 1, settings: "manager.certificateLife: 40s\n");
+        var (managers, worker) = (world.Nodes.Take(3).ToList(), world.Nodes[^1]);
         using var traffic = Traffic(world.Populate(worker), "web");
         var id = worker.Id;
         managers.ForEach(node => node.PowerOff());

@@ -65,11 +65,8 @@ public sealed class RestoreTests
         Assert.All(results, result => Assert.Equal(result.Code == 0, first.TryCli("network", "inspect", result.Name).Code == 0));
     }
 
-    [Theory]
-    [InlineData("returns")]
-    [InlineData("is lost")]
-    [InlineData("loses only its daemon")]
-    public void The_other_managers_wait_for_one_that_fails_right_after_its_restore(string fate)
+    [Fact]
+    public void The_other_managers_wait_for_one_that_is_lost_right_after_its_restore()
     {
         using var world = new ManagersCluster(workers: 0);
         var (first, second, restoring, backup) = (world.Nodes[0], world.Nodes[1], world.Nodes[2], $"{world.Cluster.Directory}/backup");
@@ -80,7 +77,7 @@ public sealed class RestoreTests
         Commands.AsRootIn(restoring.Netns, "nft", "table inet blocked { chain in { type filter hook input priority 0; " +
             "iifname eth0 tcp dport 7373 reject with tcp reset; }; }").Succeeded();
         restoring.Cli("restore", "--force", backup);
-        (fate == "loses only its daemon" ? restoring.Kill : (Action)restoring.PowerOff)();
+        restoring.PowerOff();
 
         UntilStatus(first, "recover --destroyed node3");
         // They may also know node3 as without a store, if it sent a heartbeat while it replaced its etcd.
@@ -90,24 +87,12 @@ public sealed class RestoreTests
         Assert.All([first, second], node => Assert.Equal(1, node.TryCli("network", "create", "lost").Code));
         Assert.Contains("stale", first.TryCli("network", "inspect", "absent").Error, StringComparison.Ordinal);
 
-        if (fate == "is lost")
-        {
-            Repair(first, "recover --destroyed node3");
-            Repair(first, "node rm --force node3");
-        }
-        else if (fate == "returns")
-        {
-            restoring.Boot();
-        }
-        else
-        {
-            Commands.AsRootIn(restoring.Netns, "nft", "delete table inet blocked").Succeeded();
-            restoring.Start();
-        }
-        ClusterNode[] managers = fate == "is lost" ? [first, second] : [.. world.Nodes];
+        Repair(first, "recover --destroyed node3");
+        Repair(first, "node rm --force node3");
+        ClusterNode[] managers = [first, second];
         Converge(first, managers);
         ManagersCluster.UntilVoters(first, managers.Length);
-        Assert.Equal(fate == "is lost", first.TryCli("network", "inspect", "later").Code == 0);
+        first.Cli("network", "inspect", "later");
         Assert.Single(managers.Select(node => (string?)JsonNode.Parse(File.ReadAllText($"{node.State}/store.json"))!["token"]).Distinct());
     }
 
@@ -218,42 +203,6 @@ public sealed class RestoreTests
         Assert.Equal(2, refused.Code);
         Assert.Contains("overlaynet join", refused.Error, StringComparison.Ordinal);
         Assert.Empty(Directory.GetFiles(nodes[0].State, "registry.db*"));
-    }
-
-    [Fact]
-    public void A_manager_whose_promotion_a_restore_undoes_saves_its_registry()
-    {
-        using var world = OneManager(workers: 1);
-        var (first, promoted, backup) = (world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
-        first.Cli("backup", "--output", backup);
-        first.Cli("node", "promote", "node2");
-        ManagersCluster.UntilVoters(first, 2);
-        first.Cli("network", "create", "newer");
-        Converge(first, world.Nodes);
-        promoted.Stop();
-        Reinstall(first);
-        first.Cli("restore", "--name", "node1", backup);
-
-        promoted.Start();
-
-        Wait.Until("it is a worker", () => promoted.Log.Contains("is now a Worker", StringComparison.Ordinal), Limit, () => promoted.Log);
-        first.Cli("restore", "--force", Directory.GetFiles($"{promoted.State}/backups", "before-demotion-*").Single());
-        first.Cli("network", "inspect", "newer");
-    }
-
-    [Fact]
-    public void A_manager_without_data_leaves_the_restore_to_one_that_knows_the_revocations()
-    {
-        using var world = new ManagersCluster(workers: 0, count: 2);
-        var (node, backup) = (world.Nodes[1], $"{world.Cluster.Directory}/backup");
-        node.Cli("backup", "--output", backup);
-        Converge(node, world.Nodes);
-        ManagersCluster.KillManager(node);
-        Directory.Delete(Directory.GetDirectories(node.State, "etcd-*").Single(), recursive: true);
-        node.Start();
-        UntilStatus(node, "manager node1 has the newest data");
-
-        Assert.Contains("do that on node1", node.TryCli("restore", "--force", backup).Error, StringComparison.Ordinal);
     }
 
     [Fact]

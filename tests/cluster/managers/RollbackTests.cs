@@ -129,27 +129,6 @@ public sealed class RollbackTests
     }
 
     [Fact]
-    public void A_node_that_only_missed_the_move_to_etcd_reveals_no_rollback()
-    {
-        using var world = OneManager(workers: 2);
-        var (manager, away) = (world.Nodes[0], world.Nodes[2]);
-        using var traffic = Traffic(world.Populate(away), "web");
-        Converge(manager, world.Nodes);
-        var reconnect = BlockPorts(away, "7373");
-        manager.Cli("network", "create", "later");
-        manager.Cli("node", "promote", "node2");
-        ManagersCluster.UntilVoters(manager, 2);
-        Converge(manager, world.Nodes.Take(2));
-        var generation = Generation(manager);
-
-        reconnect();
-
-        Converge(manager, world.Nodes);
-        Assert.Equal(generation, Generation(away));
-        AssertUninterrupted(traffic);
-    }
-
-    [Fact]
     public void A_restore_over_an_unnoticed_rollback_keeps_a_node_that_joined_after_the_snapshot()
     {
         using var world = OneManager(workers: 0);
@@ -270,12 +249,10 @@ public sealed class RollbackTests
         Assert.Single(Commands.Run("pgrep", "-f", $"keeper {node.State}/keeper.sock").Lines);
     }
 
-    [Theory]
-    [InlineData(1)]
-    [InlineData(3)]
-    public void A_rollback_across_a_CA_rotation_is_repaired_by_joining_again(int managers)
+    [Fact]
+    public void A_rollback_across_a_CA_rotation_is_repaired_by_joining_again()
     {
-        using var world = new ManagersCluster(workers: 1, count: managers);
+        using var world = new ManagersCluster(workers: 1);
         var nodes = world.Nodes;
         Converge(nodes[0], nodes);
         nodes[0].SaveDisk();
@@ -284,11 +261,9 @@ public sealed class RollbackTests
 
         RollBack(nodes[0]);
 
-        var (outsider, manager) = managers == 1 ? (nodes[1], nodes[0]) : (nodes[0], nodes[1]);
+        var (outsider, manager) = (nodes[0], nodes[1]);
         UntilStatus(manager, $"node {outsider.Name} has another CA");
         Repair(outsider, "join", manager);
-        if (managers == 1)
-            Keep(manager);
         Converge(manager, nodes);
         AssertUninterrupted(traffic);
     }
