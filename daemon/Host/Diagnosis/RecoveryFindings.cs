@@ -107,13 +107,13 @@ internal sealed class RecoveryFindings(
         var disk = StateDisk.Problem(state);
         return DoctorChecks.StoreUnavailable.Found(Name, $"this manager has no working store: {disk ?? problem}",
             null, disk is not null ? StateDisk.Remedy(state)
-            : own.Store.DivergedData is not null ? "choose there"
+            : own.Store.DivergedData is not null ? "run the command of your choice on that manager"
             : joinsAgain ? "repair this node's certificate or membership first"
             : !own.Store.IsExternal && !own.Store.Process.HasAddress ? WithoutAddress(own)
             : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot, " +
                 $"or use 'overlaynet restore' with a file from {state}/backups on a host without the store setting"
-            : own.Others.Serve ? "the other managers work, and lost or outdated data is rebuilt from them automatically; if this " +
-                $"persists, check {state}/etcd.log and that the etcd ports are open between the managers"
+            : own.Others.Serve ? "the other managers work, and lost or outdated data is rebuilt from them automatically; after two " +
+                $"minutes, check {state}/etcd.log and that the etcd ports are open between the managers"
             : !own.IsStuck && (own.Store.Record is not null || Known.Managers.Count() != 1 || own.Store.Trouble.Length == 0)
                 ? "start any manager that is off; if the managers do not recover within a minute, this line names the repair"
             : WithoutMajority(own));
@@ -186,7 +186,7 @@ internal sealed class RecoveryFindings(
                     $"without one, or if the node did, see 'overlaynet status' on {name}");
         }
         // Nodes can neither report nor join until the operator has chosen.
-        if (own.Copies.Histories(registry).Select(DivergenceFindings.Of).ToList() is [_, ..] choices)
+        if (own.Copies.Histories(registry).Select(one => DivergenceFindings.Of(one, Known.Managers)).ToList() is [_, ..] choices)
         {
             foreach (var choice in choices)
                 yield return choice;

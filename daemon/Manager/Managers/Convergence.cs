@@ -34,10 +34,11 @@ internal sealed class Convergence(ManagerPart manager, Membership self, TimeProv
             changes.Add($"the copy on {nodes} is discarded, revocations included; 'overlaynet status' there names its file");
             if (hasOtherSecrets)
                 changes.Add("the join tokens and CAs stay as the managers have them; repeat the rotations that were lost");
-            changes.AddRange(difference?.OnlyInFirst.Select(name => $"{name} is dropped, unless running containers need it") ?? []);
+            changes.AddRange(difference?.OnlyInFirst.Select(name => $"{name} is dropped") ?? []);
             changes.AddRange(difference?.Changed.Select(name => $"{name} gets the managers' settings") ?? []);
-            changes.AddRange(difference?.OnlyInSecond.Select(name => $"{name} is kept") ?? []);
+            changes.AddRange(difference?.OnlyInSecond.Select(name => $"{name} is kept, even if that copy has removed it") ?? []);
         }
+        changes.Add("a network or service that running containers need is not dropped");
         if (!isDryRun)
             await registry.Divergence.KeepAsync(by, cancel);
         return new StepsReport

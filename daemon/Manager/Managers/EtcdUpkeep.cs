@@ -105,7 +105,7 @@ internal sealed class EtcdUpkeep(DaemonOptions options, LocalMember own, TimePro
                     "cannot add a manager: this dead etcd member has to be removed first, but too few managers would remain for a majority",
                     RecoveryAdvice.WithoutMajority);
             await RemoveMemberAsync(store, members, member,
-                isItself ? "its manager is rejoining with an empty disk" : "the member is unreachable and a new manager is joining",
+                isItself ? "its manager is rebuilding its store" : "the member is unreachable and a new manager is joining",
                     cancel);
         }
         // Only this manager's own member is certain to be in the cluster whose token the answer gives.

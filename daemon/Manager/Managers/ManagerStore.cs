@@ -418,7 +418,7 @@ internal sealed class ManagerStore : IAsyncDisposable
         {
             if (e.Error.Code != ErrorCodes.Diverged)
                 return new StoreInput.NotJoined();
-            Trouble = $"its own has changes that the other managers lack, and is kept; {e.Error.Remedy}";
+            Trouble = $"its data has changes that the other managers lack, and is kept; {e.Error.Remedy}";
             return new StoreInput.Diverged();
         }
         if (hasServed)

@@ -98,8 +98,11 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         var recovery = RecoveryRecord.Of(state.Snapshot, state.Snapshot.Position, backup.Header.History);
         recovery = recovery with { Waiting = [.. recovery.Waiting.Except(lost)], Destroyed = [.. recovery.Waiting.Intersect(lost)] };
         var next = NextAfter(backup.Header.Incarnation, snapshot.Incarnation);
+        var notice = new Draft(state, host.Time.GetUtcNow().ToUnixTimeMilliseconds(), TimeSpan.Zero);
+        if (state.Snapshot.Nodes.ContainsKey(NodeId))
+            NodeReports.Note(notice, NodeId, RestoreConflicts.OlderSecrets);
         var content = StoreReplacement.With(backup.Content.Where(put => put.Key != Keys.RolledBack),
-            recovery.ToPut(), backup.LineageOf(next.Incarnation, state).ToPut());
+            [recovery.ToPut(), backup.LineageOf(next.Incarnation, state).ToPut(), .. notice.ToTransaction().Puts]);
         steps.Add("changes that only the other managers had are lost, revocations included");
         return await ReplaceRegistryAsync(next, content, kept, steps, cancel);
     }
@@ -308,7 +311,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             throw Refuse.Conflict("majority-lives", "registry", null,
                 $"{reachable.Count + 1} of {voters} managers are reachable (this manager and " +
                     $"{string.Join(", ", reachable.Select(n => n.Name))}), which is a majority; they elect a leader automatically",
-                "wait a few seconds, then check with 'overlaynet node ls --managers'");
+                "wait a few seconds, then check with 'overlaynet node ls --managers'; if that does not help, see 'overlaynet status'");
         var unsaid = others.Except(reachable).Where(n => !request.Destroyed.Contains(n.Name)).Select(n => n.Name).ToList();
         if (unsaid.Count > 0)
             throw Refuse.Conflict("say-destroyed", "destroyed", string.Join(", ", unsaid),

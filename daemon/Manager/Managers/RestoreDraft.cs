@@ -10,7 +10,6 @@ internal sealed class RestoreDraft
 {
     private readonly Dictionary<string, Put> _content;
     private readonly List<(string Text, string? ObjectId)> _changes = [];
-    private readonly long _now;
 
     /// <param name="present">The registry as it is, or a node's cached copy; empty on a host that is not in the cluster.</param>
     /// <param name="stored">The store as it is; null: it cannot be read.</param>
@@ -18,7 +17,7 @@ internal sealed class RestoreDraft
     /// <param name="isDiverged">The backup is a diverged copy, which counts as newer although it has an earlier incarnation.</param>
     public RestoreDraft(BackupFile backup, Snapshot present, BackupFile? stored, Node self, DateTimeOffset now, bool isDiverged)
     {
-        (_content, State, _now) = (backup.Content.ToDictionary(put => put.Key), backup.ToState(), now.ToUnixTimeMilliseconds());
+        (_content, State, NowUnixMs) = (backup.Content.ToDictionary(put => put.Key), backup.ToState(), now.ToUnixTimeMilliseconds());
         (Source, Backup, Present, Stored, Self) = (backup, State.Snapshot, present, stored, self);
         IsBackupNewer = isDiverged || Backup.Position.IsAfter(present.Position);
         IsFromEarlierRelease = backup.Header.Trust is null;
@@ -40,6 +39,8 @@ internal sealed class RestoreDraft
     public BackupFile? Stored { get; }
 
     public Node Self { get; }
+
+    public long NowUnixMs { get; }
 
     /// <summary>The result so far.</summary>
     public RegistryState State { get; }
@@ -87,7 +88,7 @@ internal sealed class RestoreDraft
 
     public void Apply(Action<Draft> plan)
     {
-        var draft = new Draft(State, _now, TimeSpan.Zero);
+        var draft = new Draft(State, NowUnixMs, TimeSpan.Zero);
         plan(draft);
         Apply(draft.ToTransaction());
     }

@@ -39,6 +39,7 @@ internal sealed class RestorePlan
             RestoredRemovals.Apply(_restore);
         }
         _restore.Apply(draft => NodeRegistry.PlanNode(draft, self with { Role = NodeRole.Manager, Unadmitted = false, Conflicts = null }));
+        WarnOfLostRevocations(_restore);
         if (stored is { Header.Confirmed: false })
             _restore.Note("the managers have no majority, so changes that this manager has missed are lost too, revocations included");
         _restore.Note(RestoreChanges.OfObjects(present, _restore.State.Snapshot));
@@ -60,6 +61,16 @@ internal sealed class RestorePlan
         var lineage = file.LineageOf(incarnation, replaced);
         return StoreReplacement.With(_restore.Content,
             (keepsNewer ? lineage : lineage.Chosen(incarnation, replaced.Diverged.Values)).ToPut());
+    }
+
+    /// <summary>The command's output is seen once, and <c>status</c> repeats these notices for a day.</summary>
+    private static void WarnOfLostRevocations(RestoreDraft restore)
+    {
+        var earlier = restore.Present.Nodes.Values.SelectMany(node => node.Conflicts ?? [])
+            .Where(one => one.Object == RestoreConflicts.Registry && one.IsRecent(restore.NowUnixMs));
+        var mayLack = !restore.KeepsStoredSecrets || restore.Stored is { Header.Confirmed: false };
+        foreach (var notice in mayLack ? earlier.Append(RestoreConflicts.OlderSecrets) : earlier)
+            restore.Apply(draft => NodeReports.Note(draft, restore.Self.Id, notice));
     }
 
     /// <summary>A restore does not undo an outage, or change when it began.</summary>

@@ -112,7 +112,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
             .Select(one => DivergenceReport.Of(one.Node!, one.Copy).ToPut());
         await store.RaiseIncarnationAsync(current, next,
             new Transaction { Puts = [recovery.ToPut(), lineage.ToPut(), new Put(Keys.RolledBack, "1"u8.ToArray()), .. reports] }, cancel);
-        await registry.Reports.NoteAsync(store.Place.Name, RestoreConflicts.Of("registry",
+        await registry.Reports.NoteAsync(store.Place.Name, RestoreConflicts.Of(RestoreConflicts.Registry,
             "the cluster state was rolled back, for example with a disk snapshot; running containers were kept, but changes that " +
             "only managers knew are lost",
             "repeat the revocations and rotations of tokens and the CA that were made since the snapshot"), cancel);

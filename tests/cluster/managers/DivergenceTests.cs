@@ -58,7 +58,7 @@ public sealed class DivergenceTests
 
         reconnect();
 
-        UntilStatus(other, "its own has changes that the other managers lack");
+        UntilStatus(other, "its data has changes that the other managers lack");
         UntilStatus(alone, "has network later");
         Take(alone, other);
         Converge(alone, world.Nodes);

@@ -108,6 +108,8 @@ public sealed class QuorumRollbackTests
         using var traffic = Traffic(world.Populate(node), "web");
         Converge(node, world.Nodes);
         var (before, cached) = (Generation(node), $"{node.State}/snapshot.json");
+        var mark = (string)node.CliJson("node", "inspect", node.Name)[0]!["labels"]!["mark"]!;
+        Wait.Until("its copy on disk is current", () => File.ReadAllText(cached).Contains(mark, StringComparison.Ordinal));
         ManagersCluster.KillManager(node);
         Directory.Delete(Directory.GetDirectories(node.State, "etcd-*").Single(), recursive: true);
         File.WriteAllText(cached, File.ReadAllText(cached).Replace($":{before},", $":{before + 5},", StringComparison.Ordinal));
@@ -136,7 +138,7 @@ public sealed class QuorumRollbackTests
 
         unblock();
 
-        UntilStatus(intact, "its own has changes that the other managers lack");
+        UntilStatus(intact, "its data has changes that the other managers lack");
         Take(first, intact);
         Converge(intact, world.Nodes);
         first.Cli("network", "inspect", "later");
@@ -184,10 +186,10 @@ public sealed class QuorumRollbackTests
         UntilStatus(stale, "only node4 has network later");
 
         intact.Boot();
-        UntilStatus(intact, "its own has changes that the other managers lack");
+        UntilStatus(intact, "its data has changes that the other managers lack");
         intact.Kill();
         intact.Start();
-        UntilStatus(intact, "its own has changes that the other managers lack");
+        UntilStatus(intact, "its data has changes that the other managers lack");
         Assert.Empty(Directory.GetFiles($"{intact.State}/backups", "before-rebuild-*"));
         Repair(stale, "converge --take node3");
 

@@ -96,7 +96,9 @@ public static class Recovery
             if (manager.TryGet($"/v1/nodes/{manager.Name}")?.ToJsonString().Contains(mark, StringComparison.Ordinal) is true)
                 return nodes.Select(Registry).Distinct().ToList() is [var only] && only.Contains(mark, StringComparison.Ordinal)
                     && nodes.All(node => Errors(node).Count == 0);
-            manager.TryCli("node", "update", "--label-add", $"mark={mark}", manager.Name);
+            // A change before a rollback is noticed would be a divergence of its own.
+            if (nodes.Append(manager).Select(Registry).Distinct().Count() == 1)
+                manager.TryCli("node", "update", "--label-add", $"mark={mark}", manager.Name);
             return false;
         }, Limit, () => string.Join('\n', nodes.Select(Seen)));
     }

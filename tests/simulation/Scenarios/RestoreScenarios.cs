@@ -38,7 +38,8 @@ internal static class RestoreScenarios
 
         s.Faults.Heal();
 
-        await s.UntilStatusAsync(s[1], "its own has changes that the other managers lack");
+        await s.UntilStatusAsync(s[1], "its data has changes that the other managers lack");
+        await s.UntilStatusAsync(s[3], "on node1, node2 has diverged from the managers' on node3,");
         await s.ChooseAsync(s[3], take: s[1]);
         await s.ConvergeAsync();
         s.Expect(hasLater());
@@ -54,6 +55,7 @@ internal static class RestoreScenarios
 
         await s.ConvergeAsync();
         s.Expect(hasLater());
+        await s.UntilStatusAsync(s[1], "revoked ones may work again");
     }
 
     [Cluster(3, 0)]
@@ -89,6 +91,7 @@ internal static class RestoreScenarios
         await s.RefusedAsync(s.RestoreAsync(s[2]), "do that on node1");
 
         await s.RepairAsync(s[1], "recover");
+        await s.UntilStatusAsync(s[1], "revoked ones may work again");
     }
 
     private static async Task FailAfterRestoreAsync(Script s, Action<Daemons.Host> fail)

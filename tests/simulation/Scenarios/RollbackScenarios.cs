@@ -18,6 +18,8 @@ internal static class RollbackScenarios
         await s.WaitAsync(60);
         s.Expect(s[2].Fences!.Open.Any());
         await s.ChooseAsync(s[1], take: s[2]);
+        await s.ConvergeAsync();
+        await s.UntilStatusAsync(s[1], "repeat the revocations");
     }
 
     [Cluster(1, 1)]
@@ -140,7 +142,7 @@ internal static class RollbackScenarios
         await s.WaitAsync(10);
         s.Faults.Boot(s[3]);
 
-        await s.UntilStatusAsync(s[3], "its own has changes that the other managers lack");
+        await s.UntilStatusAsync(s[3], "its data has changes that the other managers lack");
         await s.ChooseAsync(s[1], take: s[3]);
     }
 

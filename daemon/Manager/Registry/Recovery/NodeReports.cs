@@ -89,6 +89,14 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
         core.Record("registry", "conflict", conflict.Object, "restore", written.Revision, conflict.Message);
     }
 
+    internal static RestoreConflict Note(Draft draft, string nodeId, RestoreConflict conflict)
+    {
+        var node = draft.Snapshot.Nodes.GetValueOrDefault(nodeId) ?? throw Refuse.NodeUnknown(nodeId);
+        var earlier = (node.Conflicts ?? []).Where(one => one.Message != conflict.Message);
+        draft.Put(node with { Conflicts = [.. earlier.TakeLast(MaxConflicts - 1), conflict with { AtUnixMs = draft.NowUnixMs }] });
+        return conflict;
+    }
+
     /// <inheritdoc cref="ConflictUpkeep.Plan"/>
     public Task UpdateConflictsAsync(CancellationToken cancel)
     {
@@ -198,14 +206,6 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
         {
             return e.Error;
         }
-    }
-
-    private static RestoreConflict Note(Draft draft, string nodeId, RestoreConflict conflict)
-    {
-        var node = draft.Snapshot.Nodes.GetValueOrDefault(nodeId) ?? throw Refuse.NodeUnknown(nodeId);
-        var earlier = (node.Conflicts ?? []).Where(one => one.Message != conflict.Message);
-        draft.Put(node with { Conflicts = [.. earlier.TakeLast(MaxConflicts - 1), conflict with { AtUnixMs = draft.NowUnixMs }] });
-        return conflict;
     }
 
     private static RestoreConflict? RemoveOne(Draft draft, string nodeId, Func<Endpoint, bool> hasEnded)

@@ -115,7 +115,9 @@ public sealed class DivergenceTests
         await f.Registry.Nodes.SetRoleAsync("n2", NodeRole.Manager);
 
         var report = DivergenceReport.Of(RegistryFixture.Node(2), Lost);
-        var finding = DivergenceFindings.Of(new([report], report, ClusterConfiguration.Compare(f.Registry.Current, before), false));
+        var finding = DivergenceFindings.Of(new([report], report, ClusterConfiguration.Compare(f.Registry.Current, before), false),
+            [RegistryFixture.Node(1)]);
+        Assert.StartsWith("the cluster state on n2 has diverged from the managers' on n1,", finding.Message);
         Assert.EndsWith("only n2 has network new; only the managers have network gone; the settings differ for node n2", finding.Message);
         Assert.Matches("'overlaynet converge --keep'.*run: overlaynet converge --take n2$", finding.Remedy);
     }
