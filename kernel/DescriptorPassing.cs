@@ -51,7 +51,7 @@ public sealed unsafe class DescriptorChannel : IDisposable
             if (Libc.Bind(fd, pointer, length) != 0 || Libc.Listen(fd, 16) != 0)
                 throw CloseAfter(fd, $"listen on {path}");
         }
-        File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        File.SetUnixFileMode(path, FileOps.Private);
         return new DescriptorChannel(fd);
     }
 

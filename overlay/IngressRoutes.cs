@@ -27,7 +27,7 @@ internal static class IngressRoutes
             if ((four ? remote.By4 : remote.By6) is { } node)
                 yield return new Route
                 {
-                    Destination = new IPNetwork(address, four ? 32 : 128),
+                    Destination = NetworkPrefix.Only(address),
                     Gateway = node,
                     Interface = link,
                     OnLink = true,

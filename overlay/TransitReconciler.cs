@@ -149,7 +149,7 @@ internal sealed class TransitReconciler(Reconciliation report, OverlayConfig con
     private static Route ToContainer(IPAddress address, IPAddress gateway, Link outside) =>
         new()
         {
-            Destination = new IPNetwork(address, address.AddressFamily == AddressFamily.InterNetwork ? 32 : 128),
+            Destination = NetworkPrefix.Only(address),
             Gateway = gateway,
             Interface = outside.Index,
         };

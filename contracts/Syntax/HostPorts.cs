@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Contracts;
 
@@ -34,7 +35,7 @@ public sealed record HostPorts(IPAddress? Address, PortProtocol Protocol, int Pu
             : count < 1 || Math.Min(published, target) < 1 || Math.Max(published, target) > ushort.MaxValue + 1 - count
                 ? "ports must be between 1 and 65535"
             : "";
-        return problem.Length > 0 ? null : new HostPorts(bound?.IsIPv4MappedToIPv6 == true ? bound.MapToIPv4() : bound,
+        return problem.Length > 0 ? null : new HostPorts(bound?.Unmapped(),
             kind == "tcp" ? PortProtocol.Tcp : PortProtocol.Udp, published, target, count);
     }
 

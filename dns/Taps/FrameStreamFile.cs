@@ -46,7 +46,7 @@ internal sealed class FrameStreamFile : IDisposable
             Mode = FileMode.Create,
             Access = FileAccess.Write,
             Share = FileShare.Read,
-            UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
+            UnixCreateMode = FileOps.Private,
         });
         Control(Start, _contentType);
         return _file;

@@ -45,6 +45,6 @@ internal sealed class ImportedNames(string kind, Imported into, bool keepUndersc
     }
 
     /// <summary>Resolvers take a decimal or hexadecimal number for an address.</summary>
-    private static bool IsForbidden(string name) =>
+    public static bool IsForbidden(string name) =>
         name == "tasks" || name.All(char.IsAsciiDigit) || (name is ['0', 'x', _, ..] && name.Skip(2).All(char.IsAsciiHexDigit));
 }

@@ -204,7 +204,7 @@ public sealed class NftGate : IFenceGate
     {
         var family = address.AddressFamily == AddressFamily.InterNetwork ? NfFamily.IPv4 : NfFamily.IPv6;
         var octets = address.GetAddressBytes();
-        var host = new IPNetwork(address, octets.Length * 8);
+        var host = NetworkPrefix.Only(address);
         Jump(ref batch, _inet, "prerouting", ToThisNode(Family(family).MatchDestination(host)));
         // Clients on this node itself; while the address is elsewhere they go there.
         Jump(ref batch, _inet, "output", ToThisNode(Family(family).MatchDestination(host)));

@@ -35,7 +35,7 @@ internal sealed class ContainerPortTables(NfFamily family, IngressHost host)
     private static readonly bool[] Both = [true, false];
     private readonly int _length = family == NfFamily.IPv4 ? 4 : 16;
     private readonly uint _addressType = family == NfFamily.IPv4 ? NfType.IPv4Address : NfType.IPv6Address;
-    private readonly IPNetwork _loopback = IPNetwork.Parse(family == NfFamily.IPv4 ? "127.0.0.0/8" : "::1/128");
+    private readonly IPNetwork _loopback = HostForward.LoopbackOf(family);
 
     internal NfFamily Family => family;
 

@@ -1,5 +1,5 @@
 using System.Net;
-using System.Net.Sockets;
+using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Vip.Ingress;
 
@@ -41,7 +41,7 @@ internal sealed record HostForward(PortRange Ports, IPEndPoint Inside, Publicati
         && Inside.Port < other.Inside.Port + other.Ports.Count && other.Inside.Port < Inside.Port + Ports.Count
         && Publication.Service.Id != other.Publication.Service.Id;
 
-    internal static IPNetwork LoopbackOf(AddressFamily family) => family == AddressFamily.InterNetwork ? Loopback4 : Loopback6;
+    internal static IPNetwork LoopbackOf(NfFamily family) => family == NfFamily.IPv4 ? Loopback4 : Loopback6;
 
     /// <param name="inside">The address of one family at the network's end of the uplink.</param>
     internal static IEnumerable<HostForward> Of(Publication publication, IPAddress inside)
@@ -51,7 +51,7 @@ internal sealed record HostForward(PortRange Ports, IPEndPoint Inside, Publicati
             || (port.PublishHostOnly
                 && !publication.Service.RealServers.Any(server => server.Local && server.AddressIn(family) is not null)))
             return [];
-        IPNetwork?[] scopes = port.On is { PrefixLength: > 0 } ? [port.On] : [null, LoopbackOf(family)];
+        IPNetwork?[] scopes = port.On is { PrefixLength: > 0 } ? [port.On] : [null, LoopbackOf(IngressTables.FamilyOf(inside))];
         return scopes.Select(scope => new HostForward(new PortRange(port.Protocol, scope, port.Published, port.Count),
             new IPEndPoint(inside, publication.Inside), publication));
     }

@@ -23,7 +23,7 @@ internal sealed class IngressTables(IngressHost host, HostSockets sockets, IPAdd
 
     private const string Ports = "ports", LoopbackPorts = "loopback";
     private readonly NfFamily _family = FamilyOf(inside);
-    private readonly IPNetwork _loopback = HostForward.LoopbackOf(inside.AddressFamily);
+    private readonly IPNetwork _loopback = HostForward.LoopbackOf(FamilyOf(inside));
 
     internal static string HostPrefix(string owner) => $"{TablePrefix}{owner}-";
 
@@ -39,7 +39,7 @@ internal sealed class IngressTables(IngressHost host, HostSockets sockets, IPAdd
     /// <summary>Those of its ports that <see cref="IsInSet"/>.</summary>
     internal static List<PortRange> ReadSets(NfTables kernel, NfTable table)
     {
-        var loopback = HostForward.LoopbackOf(table.Family == NfFamily.IPv4 ? AddressFamily.InterNetwork : AddressFamily.InterNetworkV6);
+        var loopback = HostForward.LoopbackOf(table.Family);
         return
         [
             .. from set in kernel.Sets(table)

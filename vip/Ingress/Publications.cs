@@ -1,5 +1,4 @@
-using System.Net;
-using System.Net.Sockets;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Vip.Ingress;
 
@@ -35,6 +34,6 @@ internal static class Publications
         .Concat(service.Fronts.Select(front => new Publication(service, new VipPort(front.Protocol, front.Port, front.Target, front.Port)
         {
             Count = front.Count,
-            On = new IPNetwork(front.Address, front.Address.AddressFamily == AddressFamily.InterNetwork ? 32 : 128),
+            On = NetworkPrefix.Only(front.Address),
         }, IsFloating: true)));
 }

@@ -56,6 +56,6 @@ public sealed class AcceptFilter(string node)
         var address = filtered.Address;
         var rule = address.IsIPv6LinkLocal ? new NfExpressions().MatchInputInterface(filtered.Interface) : new NfExpressions();
         return rule.Meta(NfMeta.NfProtocol, 0).Compare(NfCompare.Equal, 0, [(byte)IngressTables.FamilyOf(address)])
-            .MatchDestination(new IPNetwork(address, address.GetAddressBytes().Length * 8)).Counter().Verdict(NfVerdict.Drop);
+            .MatchDestination(NetworkPrefix.Only(address)).Counter().Verdict(NfVerdict.Drop);
     }
 }

@@ -262,7 +262,7 @@ public sealed class EventLog : IDisposable
         Access = FileAccess.ReadWrite,
         Share = FileShare.ReadWrite,
         BufferSize = 0,
-        UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
+        UnixCreateMode = FileOps.Private,
     });
 
     private void DropTornLine()

@@ -40,7 +40,7 @@ public sealed class StateLock : IDisposable
                 Mode = FileMode.OpenOrCreate,
                 Access = FileAccess.ReadWrite,
                 Share = FileShare.None,
-                UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
+                UnixCreateMode = FileOps.Private,
             });
         }
         catch (IOException e) when (e.HResult == WouldBlock)

@@ -1,4 +1,5 @@
 using System.Net;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Consul;
 
@@ -7,8 +8,7 @@ namespace OverlayNet.Daemon.Consul;
 /// <param name="HasToken">The node has a token, and the request has presented it.</param>
 internal sealed record ConsulCall(HttpContext Context, ConsulRuntime Runtime, string Argument, bool HasToken)
 {
-    public IPAddress? Caller => Context.Connection.RemoteIpAddress is { IsIPv4MappedToIPv6: true } mapped ? mapped.MapToIPv4()
-        : Context.Connection.RemoteIpAddress;
+    public IPAddress? Caller => Context.Connection.RemoteIpAddress?.Unmapped();
 
     /// <summary>The caller may change host services.</summary>
     public bool IsTrusted => HasToken || (Caller is { } caller && IPAddress.IsLoopback(caller));

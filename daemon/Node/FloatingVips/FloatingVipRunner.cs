@@ -338,8 +338,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
             }
             instance.End(keepLease: false, plan);
             _instances.TryRemove(set, out _);
-            if (plan?.Gate.Interfaces.SequenceEqual(instance.Plan.Gate.Interfaces) == false)
-                _journal.Entries.Where(entry => entry.Set == set).ToList().ForEach(_footprint.Clean);
+            if (plan?.Gate.Interfaces.SequenceEqual(instance.Plan.Gate.Interfaces) == false && _journal.Find(set) is { } entry)
+                _footprint.Clean(entry);
         }
         foreach (var set in _refused.Keys.Concat(_states.Keys).Where(set => !bySet.ContainsKey(set)).ToList())
         {
@@ -416,7 +416,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             if (plain is not null && _instances.TryRemove(KeyValuePair.Create(plan.Set, plain)))
             {
                 plain.End(keepLease: false, plan);
-                foreach (var entry in _journal.Entries.Where(entry => entry.Set == plan.Set))
+                if (_journal.Find(plan.Set) is { } entry)
                     _footprint.RemoveAddresses(entry, socket);
             }
             if (_refused.GetValueOrDefault(plan.Set).Reason != e.Reason())

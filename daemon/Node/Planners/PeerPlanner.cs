@@ -74,7 +74,7 @@ internal static class PeerPlanner
                    from theirs in node.Networks
                    from number in imported[(PeerBackends.IdOf(peer, node), theirs.Vni)].Distinct().Order()
                    from address in Addresses(network, PeerAddress.Of(peer, false, node.Number, number))
-                   select new IPNetwork(address, Prefixes.Bits(address)),
+                   select NetworkPrefix.Only(address),
             ],
         };
 

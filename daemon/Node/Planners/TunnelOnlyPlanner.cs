@@ -26,7 +26,7 @@ internal static class TunnelOnlyPlanner
         from service in snapshot.Services.Values
         where service.Peering is { Remotes.Count: > 0 } && !snapshot.Networks[service.NetworkId].Encrypted
         from vip in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()
-        select new IPNetwork(vip, Prefixes.Bits(vip));
+        select NetworkPrefix.Only(vip);
 
     /// <summary>What the cluster itself needs outside the overlay, even if a subnet overlaps it.</summary>
     private static List<IPAddress> Outside(Snapshot snapshot, NodeFacts node) =>

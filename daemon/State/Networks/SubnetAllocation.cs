@@ -53,7 +53,7 @@ internal static class SubnetAllocation
     /// <summary>Containers could not reach a name server that has their gateway's address.</summary>
     public static void CheckGateway(Snapshot snapshot, IPAddress gateway)
     {
-        if (FindNameServer(snapshot, new IPNetwork(gateway, Prefixes.Bits(gateway))) is var (node, _))
+        if (FindNameServer(snapshot, NetworkPrefix.Only(gateway)) is var (node, _))
             throw Refuse.Conflict("gateway-is-name-server", Prefixes.Bits(gateway) == 32 ? "gateway" : "gateway6", gateway.ToString(),
                 $"the address is a name server of node '{node.Name}'", "choose another gateway or subnet");
     }

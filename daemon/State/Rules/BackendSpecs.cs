@@ -72,7 +72,7 @@ internal static class ExternalAddresses
         (IPNetwork.Parse("fe80::/10"), "a link-local address cannot be a backend, because it is valid only on one link"),
         (IPNetwork.Parse("ff00::/8"), "a multicast address cannot be a backend"),
         (ObjectNames.IngressNodes6, "the address is reserved for OverlayNet's internal use"),
-        (IPNetwork.Parse("fd6f:7665:726c:6179::/64"), "the address is reserved for OverlayNet's internal use"),
+        (ObjectNames.Transit6, "the address is reserved for OverlayNet's internal use"),
     ];
 
     /// <returns>What speaks against it; null: nothing.</returns>

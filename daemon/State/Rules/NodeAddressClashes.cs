@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Runtime.CompilerServices;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -19,7 +20,7 @@ internal static class NodeAddressClashes
 
     /// <returns>A node that has one of the floating addresses as its own; null: none.</returns>
     public static Node? At(Snapshot snapshot, FloatingVip vip) => FloatingVipRules.AddressesOf(vip)
-        .Select(address => In(snapshot, new IPNetwork(address, Prefixes.Bits(address)))).FirstOrDefault(node => node is not null);
+        .Select(address => In(snapshot, NetworkPrefix.Only(address))).FirstOrDefault(node => node is not null);
 
     public static IEnumerable<RestoreConflict> Of(Snapshot snapshot) => Enumerable.Concat(
         from network in snapshot.Networks.Values

@@ -30,7 +30,7 @@ internal sealed class SupportBundle : IDisposable
         {
             Mode = FileMode.CreateNew,
             Access = FileAccess.Write,
-            UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
+            UnixCreateMode = FileOps.Private,
         });
         _compressed = new GZipStream(_file, CompressionLevel.Optimal);
         _tar = new TarWriter(_compressed, TarEntryFormat.Pax);
@@ -50,7 +50,7 @@ internal sealed class SupportBundle : IDisposable
         {
             DataStream = data,
             ModificationTime = _now,
-            Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
+            Mode = FileOps.Private,
         });
         Entries++;
     }

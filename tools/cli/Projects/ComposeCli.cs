@@ -70,7 +70,7 @@ internal sealed class ComposeCli : IDisposable
     private void AddOverride(string name, string text)
     {
         var path = Path.Combine(_directory, name);
-        FileOps.Write(path, text, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        FileOps.Write(path, text, FileOps.Private);
         _arguments.AddRange(["--file", path]);
     }
 }

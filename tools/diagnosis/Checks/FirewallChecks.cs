@@ -8,7 +8,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// </summary>
 internal static class FirewallChecks
 {
-    private const string Egress = "overlaynet-egress", InsideLink = "up0";
+    private const string Egress = "overlaynet-egress";
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
@@ -26,7 +26,7 @@ internal static class FirewallChecks
 
     public static IEnumerable<Diagnosed> Masquerade(CheckupInput input) =>
         from network in input.Networks
-        where !network.Network.Internal && network.Reading?.Link(InsideLink) is not null
+        where !network.Network.Internal && network.Reading?.Link(ObjectNames.Uplink) is not null
             && network.Rules is { HasNftListing: true } rules && !rules.Has("inet", Egress, "postrouting", "masquerade")
         select DoctorChecks.NatMissing.Diagnose(network.Network.Name,
             $"namespace {network.Netns} has no masquerade (NAT) rule, so egress traffic from containers gets no replies",

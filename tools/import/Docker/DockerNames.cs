@@ -1,14 +1,16 @@
 using System.Security.Cryptography;
 using System.Text;
-using System.Text.RegularExpressions;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Tools.Import.Docker;
 
 /// <summary>Converts Docker's names to the closest ones that the registry accepts. Each result depends on its input alone.</summary>
-internal static partial class DockerNames
+internal static class DockerNames
 {
     private const int HashDigits = 6, MaxStem = 63 - HashDigits - 1;
+
+    // What a DNS label has left after "service-".
+    private const int MaxAfterPrefix = 55;
 
     /// <summary>Network names have no underscores, and Docker reserves some names for its own networks.</summary>
     public static string Network(string name) => DnsLabel.From(name) switch
@@ -22,7 +24,7 @@ internal static partial class DockerNames
     public static string Service(string name) => DnsLabel.From(name, keepUnderscores: true) switch
     {
         "" => WithHash("service", name),
-        var label when label == "tasks" || Number().IsMatch(label) => $"service-{label}",
+        var label when label.Length <= MaxAfterPrefix && ImportedNames.IsForbidden(label) => $"service-{label}",
         var label => name.Length > 63 ? WithHash(label, name) : label,
     };
 
@@ -36,7 +38,4 @@ internal static partial class DockerNames
         $"{DnsLabel.From(label, keepUnderscores: true, MaxStem)}-{Convert.ToHexStringLower(Hash(name))[..HashDigits]}";
 
     public static byte[] Hash(string text) => SHA256.HashData(Encoding.UTF8.GetBytes(text));
-
-    [GeneratedRegex("^([0-9]{1,55}|0x[0-9a-f]{1,53})$")]
-    private static partial Regex Number();
 }

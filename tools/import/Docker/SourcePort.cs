@@ -1,6 +1,5 @@
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
-using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Import.Docker;
 
@@ -34,10 +33,9 @@ internal readonly record struct SourcePortRange(int First, int Last)
 
     /// <returns>Null: neither <c>PORT</c> nor <c>FIRST-LAST</c>.</returns>
     public static SourcePortRange? Parse(string? text) =>
-        text?.Split('-') is { Length: <= 2 } ends && PortSyntax.Number(ends[0]) is { } first && PortSyntax.Number(ends[^1]) is { } last
-        && first <= last ? new SourcePortRange(first, last) : null;
+        text is not null && PortSyntax.ParseRange(text) is var (first, count) ? new SourcePortRange(first, first + count - 1) : null;
 
     public bool Contains(int port) => First <= port && port <= Last;
 
-    public override string ToString() => Count == 1 ? Text.Number(First) : $"{Text.Number(First)}-{Text.Number(Last)}";
+    public override string ToString() => PortText.Range(First, Count);
 }

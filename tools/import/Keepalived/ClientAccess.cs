@@ -1,9 +1,9 @@
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
-using OverlayNet.Kernel.Netlink;
 using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Files;
+using OverlayNet.Vip.Ingress;
 
 namespace OverlayNet.Tools.Import.Keepalived;
 
@@ -18,7 +18,7 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
     private const int ClientPort = 50000;
 
     // Earlier chains see a service's packets as they saw the virtual server's.
-    private const int TranslationPriority = NfPriority.DestinationNat - 4;
+    private const int TranslationPriority = IngressTables.FloatingPriority;
     private const string ListClients = "list its clients in 'allow-from' before you apply the file";
     private const string MoveRules = "add such rules to the FORWARD chain, as docs/operate/firewall.md shows for published ports";
 

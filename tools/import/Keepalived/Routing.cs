@@ -1,4 +1,5 @@
 using System.Net;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Import.Keepalived;
@@ -90,7 +91,7 @@ internal static class Routing
     }
 
     private static string? Prefix(string? text) => IPNetwork.TryParse(text, out var prefix) ? $"{prefix}"
-        : IPAddress.TryParse(text, out var address) ? $"{new IPNetwork(address, address.GetAddressBytes().Length * 8)}"
+        : IPAddress.TryParse(text, out var address) ? $"{NetworkPrefix.Only(address)}"
         : null;
 
     private static string Written(Dictionary<string, string> settings, string[] names) =>

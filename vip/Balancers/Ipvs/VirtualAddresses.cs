@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Vip.Balancers.Ipvs;
@@ -97,7 +98,7 @@ internal sealed class VirtualAddresses
             var source = address.AddressFamily == AddressFamily.InterNetworkV6 ? _network.NodeAddress6 : _network.NodeAddress4;
             if (source is null)
                 continue;
-            var destination = new IPNetwork(address, address.GetAddressBytes().Length * 8);
+            var destination = NetworkPrefix.Only(address);
             var own = local.Where(route => route.Destination == destination && route.Protocol == Maker && source.Equals(route.Source))
                 .ToList();
             var others = local.Where(route => route.Destination == destination && !own.Contains(route)).ToList();
