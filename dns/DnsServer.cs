@@ -336,9 +336,9 @@ public sealed partial class DnsServer : IDisposable
         from domain in (byte[][])[[0], _zone.SearchDomain]
         select (byte[])[.. labels, .. domain];
 
-    private void ApplyNodes(DnsConfig config, bool anew)
+    private void ApplyNodes(DnsConfig config, bool zoneChanged)
     {
-        if (!anew && ReferenceEquals(config.Nodes, _config.Nodes))
+        if (!zoneChanged && ReferenceEquals(config.Nodes, _config.Nodes))
             return;
         _nodes.Apply(new DnsNetwork
         {

@@ -103,11 +103,8 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     {
         _hasApplied = true;
         var attached = config.Networks.SelectMany(network => network.Endpoints).ToList();
-        foreach (var name in NamedNamespaces.List().Where(name => name.StartsWith(NamePrefix(config), StringComparison.Ordinal)))
-        {
-            if (MarkOf(name) is { } mark && mark.Cluster == config.ClusterId && mark.Node == config.NodeId)
-                report.Try(mark.Network, "clean detached containers", () => DetachedContainers.Release(name, attached));
-        }
+        foreach (var (name, mark) in OwnNamespaces(config, except: []))
+            report.Try(mark.Network, "clean detached containers", () => DetachedContainers.Release(name, attached));
     }
 
     private void Announce(List<OverlayNetwork> networks, Reconciliation report)
@@ -268,16 +265,21 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     private void RemoveStale(OverlayConfig config, List<OverlayNetwork> desired, Reconciliation report)
     {
         var wanted = desired.Select(network => network.Netns).Append(config.Tunnel?.Netns).ToHashSet();
-        var prefix = NamePrefix(config);
-        foreach (var name in NamedNamespaces.List().Where(
-            name => name.StartsWith(prefix, StringComparison.Ordinal) && !wanted.Contains(name)))
-        {
-            if (MarkOf(name) is { } mark && mark.Cluster == config.ClusterId && mark.Node == config.NodeId)
-                report.Repair(mark.Network, $"delete network namespace {name}, which OverlayNet no longer needs", () => Remove(name));
-        }
+        foreach (var (name, mark) in OwnNamespaces(config, except: wanted))
+            report.Repair(mark.Network, $"delete network namespace {name}, which OverlayNet no longer needs", () => Remove(name));
     }
 
-    private static string NamePrefix(OverlayConfig config) => $"on-{config.NodeShortId}-";
+    /// <param name="except">These are not opened to read their marks.</param>
+    private static IEnumerable<(string Name, OwnershipMark Mark)> OwnNamespaces(OverlayConfig config, HashSet<string?> except)
+    {
+        var prefix = $"on-{config.NodeShortId}-";
+        foreach (var name in NamedNamespaces.List().Where(
+            name => name.StartsWith(prefix, StringComparison.Ordinal) && !except.Contains(name)))
+        {
+            if (MarkOf(name) is { } mark && mark.Cluster == config.ClusterId && mark.Node == config.NodeId)
+                yield return (name, mark);
+        }
+    }
 
     private static OwnershipMark? MarkOf(string name)
     {

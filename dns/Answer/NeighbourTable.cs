@@ -57,8 +57,12 @@ internal sealed class NeighbourTable
     /// <inheritdoc cref="Find" path="/param"/>
     public bool Excludes(byte[] name, IReadOnlyList<(IPAddress Address, int PrefixLength)> client) =>
         DnsName.TryParseReverse(name.AsSpan(..^1), out var address, out _)
-            ? !client.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(address))
+            ? !IsInSubnets(address, client)
             : _set.Task.IsCompleted && Find(name, client) is null && Find(Unlisted, client) is null;
+
+    /// <inheritdoc cref="Find" path="/param"/>
+    public static bool IsInSubnets(IPAddress address, IReadOnlyList<(IPAddress Address, int PrefixLength)> client) =>
+        client.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(address));
 
     /// <summary>The addresses behind the alias of one of a client's links; null: it has no such link.</summary>
     public IPAddress[]? FindLink(byte[] name, IPAddress client) =>

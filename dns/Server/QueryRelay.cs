@@ -116,6 +116,6 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         var address = (record.Type, record.DataLength) is (RrType.A, 4) or (RrType.AAAA, 16)
             ? new IPAddress(answer.AsSpan(record.DataAt, record.DataLength))
             : record.Type == RrType.PTR && DnsName.TryParseReverse(name[..(length - 1)], out var reversed, out _) ? reversed : null;
-        return address is not null && resolver.OtherAddresses.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(address));
+        return address is not null && NeighbourTable.IsInSubnets(address, resolver.OtherAddresses);
     }
 }

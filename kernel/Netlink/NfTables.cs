@@ -34,6 +34,25 @@ public sealed class NfTables(NetlinkSocket socket) : IDisposable
             throw new NetlinkException("nftables transaction", ERESTART);
     }
 
+    /// <summary>Adds changes to a batch.</summary>
+    public delegate void BatchWriter(ref NfTablesBatch batch);
+
+    /// <summary>Builds a batch, commits it and disposes of it.</summary>
+    /// <inheritdoc cref="TryCommit(ref NfTablesBatch, uint)"/>
+    public bool TryCommit(uint generation, BatchWriter write)
+    {
+        var batch = new NfTablesBatch();
+        try
+        {
+            write(ref batch);
+            return TryCommit(ref batch, generation);
+        }
+        finally
+        {
+            batch.Dispose();
+        }
+    }
+
     /// <summary>Applies all changes of a batch if the rule set is still that of a generation.</summary>
     /// <param name="generation">What <see cref="Generation"/> said before the look that the batch rests on; 0: any.</param>
     /// <returns>False when somebody else changed the rule set meanwhile: look again.</returns>

@@ -58,7 +58,7 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
     public static bool Exists(NfTables kernel, NfTable table) => kernel.Tables(table.Family).Any(there => there.Table == table);
 
     /// <summary>Deletes a table if it is there.</summary>
-    public static void Remove(NfTables kernel, NfTable table) => Send(kernel, 0, (ref batch) => batch.RemoveTable(table));
+    public static void Remove(NfTables kernel, NfTable table) => kernel.TryCommit(0, (ref batch) => batch.RemoveTable(table));
 
     /// <summary>Deletes a chain with its rules, if it is there.</summary>
     public static void RemoveChain(NfTables kernel, NfTable table, string chain)
@@ -68,7 +68,7 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
             return;
         try
         {
-            Send(kernel, 0, (ref batch) => batch.DeleteChain(table, chain));
+            kernel.TryCommit(0, (ref batch) => batch.DeleteChain(table, chain));
         }
         catch (NetlinkException e) when (e.Errno == Libc.ENOENT)
         {
@@ -77,7 +77,7 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
     }
 
     /// <summary>Adds these chains and rules to a table that has others.</summary>
-    public void AddChains(NfTables kernel) => Send(kernel, 0, WriteChains);
+    public void AddChains(NfTables kernel) => kernel.TryCommit(0, WriteChains);
 
     /// <summary>The elements of the table in the kernel; null when it is missing or not this one.</summary>
     public HashSet<NfElement>? Read(NfTables kernel)
@@ -166,7 +166,7 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
 
     /// <param name="generation">0: any.</param>
     private bool Commit(NfTables kernel, uint generation, bool make, List<NfElement> added, List<NfElement> deleted) =>
-        Send(kernel, generation, (ref batch) =>
+        kernel.TryCommit(generation, (ref batch) =>
         {
             if (make)
             {
@@ -190,20 +190,4 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
         foreach (var rule in Rules)
             batch.AddRule(Table, rule.Chain, rule.Expressions, rule.Comment);
     }
-
-    private static bool Send(NfTables kernel, uint generation, BatchWriter write)
-    {
-        var batch = new NfTablesBatch();
-        try
-        {
-            write(ref batch);
-            return kernel.TryCommit(ref batch, generation);
-        }
-        finally
-        {
-            batch.Dispose();
-        }
-    }
-
-    private delegate void BatchWriter(ref NfTablesBatch batch);
 }

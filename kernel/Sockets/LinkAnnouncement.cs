@@ -77,7 +77,9 @@ public static class LinkAnnouncement
         return frame;
     }
 
-    private static byte[] Frame(MacAddress to, MacAddress from, ushort type, int payload)
+    /// <summary>An Ethernet header, followed by zeros for the caller to fill in.</summary>
+    /// <param name="payload">Bytes after the header. The frame is not padded to Ethernet's minimum.</param>
+    public static byte[] Frame(MacAddress to, MacAddress from, ushort type, int payload)
     {
         var frame = new byte[EthernetHeader + payload];
         to.Write(frame);

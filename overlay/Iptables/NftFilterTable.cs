@@ -33,8 +33,7 @@ internal static class NftFilterTable
     internal static bool TryWrite(NfTables kernel, NfFamily family, FilterChange change, uint generation)
     {
         var table = new NfTable(family, FilterTable.Name);
-        var batch = new NfTablesBatch();
-        try
+        return kernel.TryCommit(generation, (ref batch) =>
         {
             foreach (var (chain, rule) in change.Deleted)
                 batch.DeleteRule(table, chain, rule.Handle);
@@ -45,12 +44,7 @@ internal static class NftFilterTable
                 batch.AddRule(table, chain, match.Counter().Verdict(rule.Returns ? NfVerdict.Return : NfVerdict.Accept), rule.Comment,
                     before?.Handle);
             }
-            return kernel.TryCommit(ref batch, generation);
-        }
-        finally
-        {
-            batch.Dispose();
-        }
+        });
     }
 
     private static FilterRule Parse(NfRuleInfo info)

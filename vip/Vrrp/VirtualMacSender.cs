@@ -12,7 +12,7 @@ namespace OverlayNet.Vip.Vrrp;
 /// <param name="interfaceIndex">Of the macvlan's parent: the macvlan is down while the router is not Active.</param>
 public sealed class VirtualMacSender(int interfaceIndex, MacAddress mac) : IDisposable
 {
-    private const int EthernetHeader = 14, Ip4Header = 20, Ip6Header = 40, MinFrame = 60;
+    private const int EthernetHeader = 14, Ip4Header = 20, Ip6Header = 40, MinPayload = 46;
     private const ushort EtherTypeIp4 = 0x0800, EtherTypeIp6 = 0x86dd, EtherTypeLoopback = 0x9000;
 
     // The MAC addresses of 224.0.0.18 and ff02::12.
@@ -55,12 +55,6 @@ public sealed class VirtualMacSender(int interfaceIndex, MacAddress mac) : IDisp
 
     public void Dispose() => _frames.Dispose();
 
-    private byte[] Frame(MacAddress destination, ushort type, int payload)
-    {
-        var frame = new byte[Math.Max(MinFrame, EthernetHeader + payload)];
-        destination.Write(frame);
-        mac.Write(frame.AsSpan(6));
-        BinaryPrimitives.WriteUInt16BigEndian(frame.AsSpan(12), type);
-        return frame;
-    }
+    private byte[] Frame(MacAddress destination, ushort type, int payload) =>
+        LinkAnnouncement.Frame(destination, mac, type, Math.Max(MinPayload, payload));
 }
