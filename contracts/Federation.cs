@@ -64,6 +64,9 @@ public sealed record Peer
 
     /// <summary>Where its managers are asked, in this order.</summary>
     public List<string> ManagerAddresses() => [.. (Addresses ?? []).Union(Site.Managers)];
+
+    /// <summary><c>PEER/NODE</c>, as reports name one of its nodes.</summary>
+    public string NameOf(PeerNode node) => $"{Name}/{node.Name}";
 }
 
 public sealed record PeerSilence(long SinceUnixMs, string Reason)

@@ -64,6 +64,9 @@ public sealed record Network
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
+
+    /// <summary>IPv4 first.</summary>
+    public IEnumerable<IPNetwork> Subnets() => new[] { Subnet4, Subnet6 }.OfType<IPNetwork>();
 }
 
 /// <summary>The settings that an update can change; null leaves one as it is. <see cref="NetworkOptions"/> describes them.</summary>

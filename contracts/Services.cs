@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json.Serialization;
+using OverlayNet.Vip;
 
 namespace OverlayNet.Contracts;
 
@@ -43,6 +44,9 @@ public sealed record ServicePort
 
     /// <summary>The address, if there is one, and the published ports.</summary>
     public string PublishedSpec() => (On is { } on ? $"{PortText.Scope(on)}:" : "") + PortText.Range(Published, Count);
+
+    /// <summary>The protocol and the port numbers, without <see cref="On"/> and <see cref="Mode"/>.</summary>
+    public VipPort AsVipPort() => new(Protocol.Number(), (ushort)Port, (ushort)Target, (ushort)Published) { Count = Count };
 
     /// <summary>Whether both publish the same port on some address.</summary>
     public bool Overlaps(ServicePort other) => Protocol == other.Protocol && Published != 0 && other.Published != 0

@@ -1,7 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
-using OverlayNet.Vip;
 using OverlayNet.Vip.Ingress;
 
 namespace OverlayNet.Daemon.Api;
@@ -24,8 +23,7 @@ internal sealed class PortCheck(ApiCall call)
             // In mode host only nodes with a task answer, and this may not be one.
             if (port.Published == 0 || port.Mode == PublishMode.Host || own.Contains((port.Protocol, port.Published, port.Count, port.On)))
                 continue;
-            var protocol = port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp;
-            if (_holderOf?.Invoke(new PortRange(protocol, port.On, (ushort)port.Published, port.Count)) is { } holder)
+            if (_holderOf?.Invoke(new PortRange(port.Protocol.Number(), port.On, (ushort)port.Published, port.Count)) is { } holder)
                 throw Refuse.Conflict("port-held", "ports", port.Mapping(), $"on this manager, {holder}",
                     "publish another port or only one address (--port ADDRESS:PUB:TARGET), or stop the process that uses the port");
         }

@@ -17,7 +17,7 @@ internal sealed class TunnelFindings(NodeContext local, TunnelKeys? tunnelKeys, 
             .GetValueOrDefault(ObjectNames.TunnelDevice(keys.NodeId, generation));
         var snapshot = local.Follower.Current;
         var nodes = snapshot.Nodes.Values.Select(node => (node.Name, node.Tunnel)).Concat(snapshot.Peers.Values
-            .SelectMany(peer => peer.Site.Nodes, (peer, node) => (Name: $"{peer.Name}/{node.Name}", Tunnel: (NodeTunnel?)node.Tunnel)));
+            .SelectMany(peer => peer.Site.Nodes, (peer, node) => (Name: peer.NameOf(node), Tunnel: (NodeTunnel?)node.Tunnel)));
         var peers =
             from peer in device?.Peers ?? []
             join node in nodes.DistinctBy(node => node.Name) on peer.PublicKey equals node.Tunnel?.Active.PublicKey
@@ -38,7 +38,7 @@ internal sealed class TunnelFindings(NodeContext local, TunnelKeys? tunnelKeys, 
             from peer in local.Follower.Current.Peers.Values
             from node in peer.Site.Nodes
             where prober.Routes.To(peer, node) > 0
-            select $"{peer.Name}/{node.Name}").Count();
+            select peer.NameOf(node)).Count();
         yield return new PartStatus
         {
             Name = "tunnel",

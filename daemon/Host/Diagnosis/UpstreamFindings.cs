@@ -51,5 +51,5 @@ internal static class UpstreamFindings
     };
 
     private static Network? NetworkOf(IPAddress server, Snapshot snapshot) =>
-        snapshot.Networks.Values.FirstOrDefault(network => SubnetAllocation.Subnets(network).Any(subnet => subnet.Contains(server)));
+        snapshot.Networks.Values.FirstOrDefault(network => network.Subnets().Any(subnet => subnet.Contains(server)));
 }

@@ -99,7 +99,7 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
         var (withOld, withNext) = (Sessions(old), Sessions(next));
         return [.. snapshot.Nodes.Values.Where(node => node.State != NodeState.Down)
             .Select(node => (node.Name, Tunnel: NodeTunnel.Of(node), IsBehind: behind?.Contains(node.Id) == true))
-            .Concat(snapshot.Peers.Values.SelectMany(peer => peer.Site.Nodes, (peer, node) => (Name: $"{peer.Name}/{node.Name}",
+            .Concat(snapshot.Peers.Values.SelectMany(peer => peer.Site.Nodes, (peer, node) => (Name: peer.NameOf(node),
                 Tunnel: (NodeTunnel?)node.Tunnel, IsBehind: behind is not null && IsBehind(peer, node, nodeId, next))))
             .Where(node => (node.Tunnel?.Keys() ?? [])
                 .Any(key => withOld.Contains(key.PublicKey) && (!withNext.Contains(key.PublicKey) || node.IsBehind)))
@@ -108,7 +108,7 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
                    from node in peer.Site.Nodes
                    let active = behind is null ? old : next
                    where IsUnaware(peer, nodeId, active) || (routes().To(peer, node) > 0 && IsBehind(peer, node, nodeId, active))
-                   select $"{peer.Name}/{node.Name}")
+                   select peer.NameOf(node))
             .Order(StringComparer.Ordinal)];
 
         HashSet<string> Sessions(OwnKey key) =>

@@ -38,8 +38,7 @@ internal sealed class ReservePlan
         _hasNodeAddresses = Reserves.NodeEndpoint(committed, node, network) is { } own && !Reserves.AddressesOf(own).Any(released.Contains);
     }
 
-    private IEnumerable<int> Families =>
-        new[] { _network.Subnet4, _network.Subnet6 }.OfType<IPNetwork>().Select(one => Prefixes.Bits(one.BaseAddress));
+    private IEnumerable<int> Families => _network.Subnets().Select(one => Prefixes.Bits(one.BaseAddress));
 
     /// <summary>Addresses for a container that starts again.</summary>
     /// <param name="claim">Null for Docker, whose request does not identify the container.</param>

@@ -56,7 +56,7 @@ internal sealed class ListeningFamilies(string nodeId, TimeProvider time)
         // A UDP client's socket looks like a server's, but has an ephemeral port.
         var ports = sockets.Where(socket =>
                 (service.ForwardsEveryPort() && (socket.Protocol == VipPort.Tcp || socket.Local.Port < MinEphemeralPort))
-                || service.Ports.Any(port => socket.Protocol == (port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp)
+                || service.Ports.Any(port => socket.Protocol == port.Protocol.Number()
                     && socket.Local.Port >= port.Target && socket.Local.Port < port.Target + port.Count))
             .GroupBy(socket => (socket.Protocol, socket.Local.Port), (_, same) => (Four: same.Any(TakesFour), Six: same.Any(TakesSix)))
             .Where(port => port.Four || port.Six).ToList();

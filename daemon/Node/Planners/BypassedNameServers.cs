@@ -30,7 +30,7 @@ internal static class BypassedNameServers
         Contains(network, server) && MayServeDns(snapshot, network).Contains(server);
 
     private static bool Contains(Network network, IPAddress address) =>
-        SubnetAllocation.Subnets(network).Any(subnet => subnet.Contains(address));
+        network.Subnets().Any(subnet => subnet.Contains(address));
 
     private static IEnumerable<IPAddress?> MayServeDns(Snapshot snapshot, Network network) =>
     [

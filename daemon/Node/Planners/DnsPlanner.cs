@@ -92,7 +92,7 @@ public sealed class DnsPlanner
             Id = network.Id,
             Name = network.Name,
             Alias = DockerSpelling(network),
-            Subnets = [.. new[] { network.Subnet4, network.Subnet6 }.OfType<IPNetwork>()],
+            Subnets = [.. network.Subnets()],
             ListenerAddresses = [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>()],
             Services = services,
             Endpoints = endpoints,

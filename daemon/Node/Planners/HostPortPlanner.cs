@@ -15,7 +15,7 @@ public static class HostPortPlanner
         : [
             .. from ports in HostPorts.Of(endpoint)
                from offset in Enumerable.Range(0, ports.Count)
-               select new ContainerPort(ports.Address, ports.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp,
+               select new ContainerPort(ports.Address, ports.Protocol.Number(),
                    (ushort)(ports.Published + offset), (ushort)(ports.Target + offset)),
         ];
 }

@@ -1,5 +1,4 @@
 using System.Net;
-using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 using OverlayNet.Overlay;
@@ -13,7 +12,7 @@ internal static class TunnelOnlyPlanner
     {
         List<IPNetwork> ranges =
         [
-            .. snapshot.Networks.Values.Where(network => network.Encrypted).SelectMany(SubnetAllocation.Subnets),
+            .. snapshot.Networks.Values.Where(network => network.Encrypted).SelectMany(network => network.Subnets()),
             .. snapshot.Peers.IsEmpty ? [] : PeerLink.Ranges.Concat(RemoteVips(snapshot)),
         ];
         if (ranges.Count == 0)

@@ -209,7 +209,7 @@ public static class VipPlanner
                 p => port.Further == 0 && p.Port == port.Target && p.Protocol == port.Protocol)?.Target
             from address in vip.AllAddresses
             select (service!.Id, Front: new VipFront(Vip.Vrrp.VirtualAddress.Parse(address).Address,
-                port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp, (ushort)port.Port, (ushort)(target ?? port.Target),
+                port.Protocol.Number(), (ushort)port.Port, (ushort)(target ?? port.Target),
                 port.Further + 1))).ToLookup(entry => entry.Id, entry => entry.Front);
     }
 
@@ -230,13 +230,12 @@ public static class VipPlanner
             Addresses = service.EndpointMode == EndpointMode.Dnsrr ? [] : [.. new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()],
             Ports =
             [
-                .. service.Ports.Select(port => new VipPort(
-                    port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp,
-                    (ushort)port.Port,
-                    (ushort)port.Target,
-                    (ushort)port.Published,
-                    port.Mode == PublishMode.Host,
-                    service.PublishPolicy == PublishPolicy.Local) { Count = port.Count, On = port.On }),
+                .. service.Ports.Select(port => port.AsVipPort() with
+                {
+                    On = port.On,
+                    PublishHostOnly = port.Mode == PublishMode.Host,
+                    PublishLocalOnly = service.PublishPolicy == PublishPolicy.Local,
+                }),
             ],
             AllPorts = service.Ports.Count > 0 && service.ForwardsEveryPort(),
             AllowFrom = service.AllowFrom ?? [],

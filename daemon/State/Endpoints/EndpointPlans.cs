@@ -127,11 +127,15 @@ internal static class EndpointPlans
         JoinServices(draft, endpoint);
         draft.Put(endpoint);
         if (before.Name != endpoint.Name)
-        {
-            draft.Release(Keys.EndpointName(network.Id, before.Name));
-            draft.Claim(Keys.EndpointName(network.Id, endpoint.Name), endpoint.Id);
-        }
+            MoveName(draft, before, endpoint.Name);
         return endpoint;
+    }
+
+    /// <summary>Moves a renamed endpoint's index key. The caller checks that the name is free, and stores the endpoint.</summary>
+    public static void MoveName(Draft draft, Endpoint before, string name)
+    {
+        draft.Release(Keys.EndpointName(before.NetworkId, before.Name));
+        draft.Claim(Keys.EndpointName(before.NetworkId, name), before.Id);
     }
 
     /// <summary>Stores a new endpoint whose addresses are allocated, with its index keys.</summary>

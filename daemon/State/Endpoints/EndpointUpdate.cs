@@ -61,8 +61,7 @@ internal static class EndpointUpdate
         if (after.Name != before.Name)
         {
             EndpointPlans.ThrowIfNamed(draft.Snapshot, network, after.Name);
-            draft.Release(Keys.EndpointName(network.Id, before.Name));
-            draft.Claim(Keys.EndpointName(network.Id, after.Name), after.Id);
+            EndpointPlans.MoveName(draft, before, after.Name);
         }
         foreach (var serviceId in after.Served().Where(id => !before.Serves(id)))
         {

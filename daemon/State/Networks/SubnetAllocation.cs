@@ -58,14 +58,6 @@ internal static class SubnetAllocation
                 $"the address is a name server of node '{node.Name}'", "choose another gateway or subnet");
     }
 
-    public static IEnumerable<IPNetwork> Subnets(Network network)
-    {
-        if (network.Subnet4 is { } subnet4)
-            yield return subnet4;
-        if (network.Subnet6 is { } subnet6)
-            yield return subnet6;
-    }
-
     private static (Node Node, IPAddress Server)? FindNameServer(Snapshot snapshot, IPNetwork subnet) => (
         from node in snapshot.Nodes.Values
         from server in node.NameServers
@@ -88,7 +80,7 @@ internal static class SubnetAllocation
     {
         foreach (var network in snapshot.NetworksOverlapping(subnet))
         {
-            foreach (var other in Subnets(network))
+            foreach (var other in network.Subnets())
             {
                 if (Prefixes.Overlap(subnet, other))
                     return (network, other);

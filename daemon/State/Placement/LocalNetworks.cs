@@ -72,7 +72,7 @@ public static class LocalNetworks
         && (snapshot.ServicesOf(network).Any() || snapshot.EndpointsOf(network).Any()) && HasHostAccess(snapshot, nodeId, network);
 
     private static IEnumerable<Network> Overlapping(Snapshot snapshot, Network network) =>
-        SubnetAllocation.Subnets(network).SelectMany(snapshot.NetworksOverlapping).Where(other => other.Id != network.Id);
+        network.Subnets().SelectMany(snapshot.NetworksOverlapping).Where(other => other.Id != network.Id);
 
     private static bool Overlaps(Network network, IPNetwork prefix) =>
         (network.Subnet4 is { } four && Prefixes.Overlap(four, prefix)) || (network.Subnet6 is { } six && Prefixes.Overlap(six, prefix));

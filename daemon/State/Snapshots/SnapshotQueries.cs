@@ -14,7 +14,7 @@ internal static class SnapshotQueries
 
     private static readonly SecondaryIndex<Network>
         NetworkIds = new(Kinds.Network, one => [one.Id]),
-        NetworkSubnets = new(Kinds.Network, one => new[] { one.Subnet4, one.Subnet6 }.OfType<IPNetwork>().Select(KeyOf)),
+        NetworkSubnets = new(Kinds.Network, one => one.Subnets().Select(KeyOf)),
         NetworkVnis = new(Kinds.Network, one => [$"{one.Vni}"]);
 
     private static readonly SecondaryIndex<Service>

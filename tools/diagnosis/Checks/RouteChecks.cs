@@ -45,7 +45,7 @@ internal static class RouteChecks
         var local = input.Networks.Select(view => view.Network);
         return
             from network in local.UnionBy(input.Node.Snapshot.Networks.Where(network => network.Encrypted), network => network.Id)
-            from subnet in new[] { network.Subnet4, network.Subnet6 }.OfType<IPNetwork>()
+            from subnet in network.Subnets()
             from route in input.Host.Routes
             where route is { Type: RouteType.Unicast, Destination.PrefixLength: > 0 } && !ours.Contains(route.Interface)
                 && (route.Table == Route.MainTable || input.Node.Self?.HostRoutes.Contains(route.Destination) == true)

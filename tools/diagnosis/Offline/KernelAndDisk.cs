@@ -127,7 +127,7 @@ internal sealed class KernelAndDisk
             {
                 Name = network.Name,
                 Vni = network.Vni,
-                Subnets = string.Join(", ", new[] { network.Subnet4, network.Subnet6 }.Where(subnet => subnet is not null)),
+                Subnets = string.Join(", ", network.Subnets()),
                 Present = here,
                 Netns = here ? netns : "",
                 LocalEndpoints = local.Count(endpoint => endpoint.Kind == EndpointKind.Container),

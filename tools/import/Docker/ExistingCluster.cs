@@ -61,7 +61,7 @@ internal sealed class ExistingCluster(RegistrySnapshot? snapshot)
     {
         foreach (var network in snapshot?.Networks ?? [])
         {
-            foreach (var subnet in new[] { network.Subnet4, network.Subnet6 }.OfType<IPNetwork>())
+            foreach (var subnet in network.Subnets())
                 yield return (subnet, $"network '{network.Name}'");
         }
         foreach (var node in snapshot?.Nodes ?? [])

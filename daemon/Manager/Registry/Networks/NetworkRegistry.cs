@@ -15,7 +15,7 @@ public sealed class NetworkRegistry(RegistryCore core)
         var id = Keys.NewId();
         var written = await core.WriteAsync(draft => PlanNetwork(draft, wanted, id), cancel);
         core.Record(Kinds.Network, "create", written.Value.Name, by, written.Revision,
-            $"VNI {written.Value.Vni}, {string.Join(", ", SubnetAllocation.Subnets(written.Value))}");
+            $"VNI {written.Value.Vni}, {string.Join(", ", written.Value.Subnets())}");
         return written;
     }
 
@@ -122,14 +122,20 @@ public sealed class NetworkRegistry(RegistryCore core)
             GatewayMac = MacAddresses.Derive(id, (gateway4 ?? gateway6)!),
             CreatedAtUnixMs = draft.NowUnixMs,
         };
-        draft.Put(network);
-        draft.Claim(Keys.NetworkName(network.Name), id);
-        draft.Claim(Keys.Vni(vni), id);
-        draft.GuardUnchanged(Keys.Subnets);
-        draft.Mark(Keys.Subnets, id);
+        Insert(draft, network);
         if (wanted.Vni == 0)
             draft.Mark(Keys.LastVni, Names.Text(vni));
         return network;
+    }
+
+    /// <summary>Stores a new network with its index keys.</summary>
+    internal static void Insert(Draft draft, Network network)
+    {
+        draft.Put(network);
+        draft.Claim(Keys.NetworkName(network.Name), network.Id);
+        draft.Claim(Keys.Vni(network.Vni), network.Id);
+        draft.GuardUnchanged(Keys.Subnets);
+        draft.Mark(Keys.Subnets, network.Id);
     }
 
     private static Network PlanRemoval(Draft draft, Network network)

@@ -259,7 +259,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         {
             foreach (var network in core.Current.Networks.Values)
             {
-                foreach (var subnet in SubnetAllocation.Subnets(network).Where(s => Prefixes.Overlap(s, route)))
+                foreach (var subnet in network.Subnets().Where(s => Prefixes.Overlap(s, route)))
                     Log.RouteOverlap(core.Logger, network.Name, subnet.ToString(), route.ToString(), now.Name);
             }
         }

@@ -49,8 +49,8 @@ internal static class ReportedNetworks
             draft.Claim(Keys.Vni(holder.Vni), holder.Id);
             return Renumbered(holder);
         }
-        var rivals = others.Where(other => !network.AllowOverlap && !other.AllowOverlap && SubnetAllocation.Subnets(other)
-            .Any(theirs => SubnetAllocation.Subnets(network).Any(ours => Prefixes.Overlap(ours, theirs)))).ToList();
+        var rivals = others.Where(other => !network.AllowOverlap && !other.AllowOverlap && other.Subnets()
+            .Any(theirs => network.Subnets().Any(ours => Prefixes.Overlap(ours, theirs)))).ToList();
         foreach (var rival in rivals)
             draft.Put(rival with { Superseded = true });
         var overlapping = rivals.FirstOrDefault();
@@ -61,11 +61,7 @@ internal static class ReportedNetworks
             VniGiven = network.VniGiven && holder is null,
             AllowOverlap = network.AllowOverlap || overlapping is not null,
         };
-        draft.Put(kept);
-        draft.Claim(Keys.NetworkName(kept.Name), kept.Id);
-        draft.Claim(Keys.Vni(kept.Vni), kept.Id);
-        draft.GuardUnchanged(Keys.Subnets);
-        draft.Mark(Keys.Subnets, kept.Id);
+        NetworkRegistry.Insert(draft, kept);
         return namesake is not null ? Renamed(kept)
             : overlapping is not null ? RestoreConflicts.Of(name,
                 $"network '{name}' was kept for its running containers, and overlaps network '{overlapping.Name}'; " +

@@ -60,8 +60,7 @@ internal static class ReportedSettings
             return stored.Unconfirmed ? null : ReportedObjects.SameName(wanted, stored);
         var (renamed, name) = holder is null ? (stored, wanted) : (holder, ReportedObjects.OtherName(holder.Name));
         draft.Put(renamed with { Name = name });
-        draft.Release(Keys.EndpointName(stored.NetworkId, renamed.Name));
-        draft.Claim(Keys.EndpointName(stored.NetworkId, name), renamed.Id);
+        EndpointPlans.MoveName(draft, renamed, name);
         return null;
     }
 

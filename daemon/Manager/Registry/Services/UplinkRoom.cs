@@ -1,5 +1,4 @@
 using OverlayNet.Contracts;
-using OverlayNet.Vip;
 using OverlayNet.Vip.Ingress;
 
 namespace OverlayNet.Daemon.Registry;
@@ -45,9 +44,7 @@ internal static class UplinkRoom
         var forwarded = services.SelectMany(service => snapshot.VipsForwardingTo(service.Id)).DistinctBy(vip => vip.Id)
             .ToDictionary(vip => vip.Id, vip => vip.PortsByService());
         var ports = services.SelectMany(service => PortsOf(snapshot, service, forwarded)).ToList();
-        var numbers = UplinkPorts.Assign([.. ports.Select(one => one.Port).Select(port => new VipPort(
-            port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp, (ushort)port.Port, (ushort)port.Target, (ushort)port.Published)
-        { Count = port.Count })]);
+        var numbers = UplinkPorts.Assign([.. ports.Select(one => one.Port.AsVipPort())]);
         return Array.IndexOf(numbers, (ushort)0) is not (>= 0 and var index) ? null
             : Refuse.Conflict("no-room-for-ports", "ports", ports[index].Port.Mapping(),
                 "the network publishes the same port numbers on another address, and has no free block of this size to tell them apart",

@@ -320,8 +320,11 @@ public sealed partial class EtcdStore : IRegistryStore
         if (header.ClusterId == _clusterId)
             return;
         _client.ForgetConfirmation();
-        throw new RegistryStoreException("the etcd cluster was replaced by a different cluster after this manager connected");
+        throw ClusterReplaced();
     }
+
+    internal static RegistryStoreException ClusterReplaced() =>
+        new("the etcd cluster was replaced by a different cluster after this manager connected");
 
     private bool BeginsNextIncarnation(Event change) => change.Kv.Key == _identityKey && !change.Kv.Value.IsEmpty
         && JsonSerializer.Deserialize(change.Kv.Value.Span, EtcdJson.Default.StoreIdentity).Incarnation > Identity.Incarnation;

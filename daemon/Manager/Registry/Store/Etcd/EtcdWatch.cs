@@ -82,7 +82,7 @@ internal sealed class EtcdWatch(EtcdClient client, ulong clusterId, ByteString k
         }
         var answer = stream.Current;
         if (answer.Header.ClusterId != clusterId)
-            throw new RegistryStoreException("the etcd cluster was replaced by a different cluster after this manager connected");
+            throw EtcdStore.ClusterReplaced();
         if (answer.CompactRevision > 0)
             throw new CompactedException(answer.CompactRevision, answer.CompactRevision + 1);
         if (answer.Canceled && answer.CancelReason.Length > 0)

@@ -13,7 +13,7 @@ public sealed class SnapshotQueriesTests
     public void Subnets() => Compare(Kinds.Network,
         id => NetworkOptions.Set.Defaults with { Id = id, Subnet4 = Subnet(4), Subnet6 = Subnet(16) },
         () => Subnet(_random.Next(2) == 0 ? 4 : 16), (snapshot, subnet) => snapshot.NetworksOverlapping(subnet),
-        (network, subnet) => SubnetAllocation.Subnets(network).Any(own => Prefixes.Overlap(own, subnet)));
+        (network, subnet) => network.Subnets().Any(own => Prefixes.Overlap(own, subnet)));
 
     [Fact]
     public void Published_ports() => Compare(Kinds.Service, id => ServiceOptions.Set.Defaults with { Id = id, Ports = [Port(), Port()] },
