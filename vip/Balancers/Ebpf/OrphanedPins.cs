@@ -37,11 +37,11 @@ internal static class OrphanedPins
     {
         var paths = ProcessTable.ByNamespace().Where(processes => processes.Key is not null)
             .ToDictionary(processes => $"net:[{processes.Key}]", processes => ProcessTable.NetnsPath(processes.First()));
-        // proc_pid_mountinfo(5): root (net:[inode] for a namespace) and mount point are fields four and five.
-        foreach (var fields in File.ReadLines("/proc/self/mountinfo").Select(line => line.Split(' ')))
+        // The root of a namespace's mount is net:[inode].
+        foreach (var mount in MountEntry.Parse(File.ReadLines("/proc/self/mountinfo")))
         {
-            if (fields.Length > 4 && fields[3].StartsWith("net:[", StringComparison.Ordinal))
-                paths.TryAdd(fields[3], fields[4]);
+            if (mount.Root.StartsWith("net:[", StringComparison.Ordinal))
+                paths.TryAdd(mount.Root, mount.MountPoint);
         }
         var cookies = new HashSet<ulong>();
         foreach (var path in paths.Values.Concat(NamedNamespaces.List().Select(NamedNamespaces.PathOf)).Distinct())
