@@ -135,6 +135,7 @@ public sealed partial class DnsServer
             rcodes[code] = counters.Sum(c => c.Rcodes[(int)code]);
         var kernel = _kernel?.Counts;
         rcodes[Rcode.NoError] += kernel?.Answered ?? 0;
+        var rejecting = RejectingUpstreams.ToHashSet();
         return new DnsMetrics
         {
             Queries = counters.Sum(c => c.Queries) + (kernel?.Answered ?? 0),
@@ -171,7 +172,7 @@ public sealed partial class DnsServer
             Upstreams =
             [
                 .. _forwarder.Upstreams.All.Select(u => new UpstreamHealth(u.Endpoint.ToString(),
-                    u.IsLooping ? "loop" : u.IsReportedDown || RejectingUpstreams.Contains(u.Endpoint) ? "down" : "up",
+                    u.IsLooping ? "loop" : u.IsReportedDown || rejecting.Contains(u.Endpoint) ? "down" : "up",
                     u.Queries, u.Failed)),
             ],
             Kernel = kernel,

@@ -37,10 +37,11 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
             if (_contacts.TryRemove(gone, out var contact))
                 contact.Client?.Dispose();
         }
+        var isOurTurn = IsThisManagersTurn();
         // Each by itself: a dead peer delays no other.
-        foreach (var peer in peers.Where(peer => ContactOf(peer).Asking.IsCompleted && IsThisManagersTurn()))
+        foreach (var peer in peers.Where(peer => ContactOf(peer).Asking.IsCompleted && isOurTurn))
             ContactOf(peer).Asking = Supervisor.GuardAsync(Name, peer.Name, () => AskAsync(peer, stop), stop);
-        if (IsThisManagersTurn())
+        if (isOurTurn)
             await Supervisor.GuardAsync(Name, "relays", () => _relays.RunOnceAsync(stop), stop);
         else
             _relays.Pause();

@@ -100,7 +100,7 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
         FileOps.CreateDirectory(data, FileOps.PrivateDirectory);
         FileOps.Write(Path.Combine(currentPlace().State, TrustFile),
             TrustBundle.Hash(TrustBundle.Parse(File.ReadAllText(currentPlace().AuthorityFile))), FileOps.Private);
-        Remember(Launcher.StartDetached(Tool.Etcd, Flags(record).Append(anySource), log, Variables));
+        Remember(Launcher.StartDetached(Tool.Etcd, Flags(record, currentPlace()).Append(anySource), log, Variables));
     }
 
     /// <summary>The CAs it trusts (<see cref="TrustBundle.Hash"/>): those there were when it was started, since it reads its own
@@ -128,16 +128,16 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
         File.Delete(Path.Combine(currentPlace().State, PidFile));
     }
 
-    private IEnumerable<string> Flags(StoreRecord record) =>
+    private IEnumerable<string> Flags(StoreRecord record, EtcdPlace place) =>
     [
-        "--name", currentPlace().Name,
+        "--name", place.Name,
         DataFlag, DataPath(record),
-        "--listen-client-urls", currentPlace().OnHost().ClientUrl, "--advertise-client-urls", currentPlace().ClientUrl,
-        "--listen-peer-urls", currentPlace().OnHost().PeerUrl, "--initial-advertise-peer-urls", currentPlace().PeerUrl,
+        "--listen-client-urls", place.OnHost().ClientUrl, "--advertise-client-urls", place.ClientUrl,
+        "--listen-peer-urls", place.OnHost().PeerUrl, "--initial-advertise-peer-urls", place.PeerUrl,
         "--initial-cluster", record.InitialCluster, "--initial-cluster-state", record.InitialState, "--initial-cluster-token", record.Token,
-        .. currentPlace().TlsFlags, "--pre-vote", "--heartbeat-interval", "100", "--election-timeout", "1000",
+        .. place.TlsFlags, "--pre-vote", "--heartbeat-interval", "100", "--election-timeout", "1000",
         "--auto-compaction-mode", "periodic", "--auto-compaction-retention", "1h", "--quota-backend-bytes",
-        currentPlace().Quota.ToString(CultureInfo.InvariantCulture),
+        place.Quota.ToString(CultureInfo.InvariantCulture),
         "--max-txn-ops", EtcdStore.MaxOperations.ToString(CultureInfo.InvariantCulture),
         // Lets a learner join while a voter is down, which then need not be removed first. EtcdUpkeep checks every removal itself.
         "--strict-reconfig-check=false",

@@ -60,6 +60,7 @@ public static class TunnelPlanner
                 AllowedIps = [.. same.Where(reach => reach.Node == first.Node).Select(reach => reach.Allowed).Distinct()],
                 KeepaliveSeconds = KeepaliveSeconds,
             };
+        var peerRoutes = clusters.SelectMany(cluster => cluster.Routes, (cluster, route) => (cluster.Peer, Route: route)).ToList();
         return new TunnelConfig
         {
             Netns = ObjectNames.TunnelNetns(node.NodeId),
@@ -81,7 +82,6 @@ public static class TunnelPlanner
         TunnelDevice Device(OwnKey key)
         {
             IPAddress Own(ushort number) => TunnelAddresses.Of(snapshot.ClusterId, node.NodeId, key.Public.Generation, number);
-            var all = clusters.SelectMany(cluster => cluster.Routes, (cluster, route) => (cluster.Peer, Route: route)).ToList();
             List<(IPNetwork, IPAddress)> routes = [];
             List<IPAddress> addresses = usesIPv4 ? [vteps.InTunnel(node.NodeId, key.Public.Generation)] : [];
             if (key == own.Active)
@@ -89,8 +89,8 @@ public static class TunnelPlanner
             if (key == own.Active && node.KernelHasIPv6)
                 routes.Add((new IPNetwork(IPAddress.IPv6Any, 0), Own(0)));
             if (node.KernelHasIPv6)
-                addresses.AddRange(all.Select(one => one.Route.Number).Prepend((ushort)0).Distinct().Select(Own));
-            foreach (var (peer, route) in all)
+                addresses.AddRange(peerRoutes.Select(one => one.Route.Number).Prepend((ushort)0).Distinct().Select(Own));
+            foreach (var (peer, route) in peerRoutes)
             {
                 // A gateway forwards in both directions with the key that the route is bound to.
                 var bound = route.Ours?.Id == node.NodeId ? keys.Find(one => one.Public == route.OurKey) : null;
