@@ -21,7 +21,7 @@ internal static class Program
     private const int Steps = 100;
     private static readonly TimeSpan MaxRealTime = TimeSpan.FromSeconds(30);
     private static string _directory = "";
-    
+
     // Another string for each history or scenario.
     private static volatile string? _running;
 

@@ -68,8 +68,8 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
     public void NoteCaller(IPAddress address) => _caller = new HostPort(address.ToString(), options.ApiPort).ToUri();
 
     /// <param name="isConnected">Whether the node follows a manager that has a majority.</param>
-    /// <param name="isSilent">On a manager, whether a node has stopped sending heartbeats.</param>
-    public Loop Watch(NodeProbe probe, Func<bool> isConnected, Func<Node, bool> isSilent)
+    /// <param name="mustProbe">On a manager, whether to ask a node even then.</param>
+    public Loop Watch(NodeProbe probe, Func<bool> isConnected, Func<Node, bool> mustProbe)
     {
         var probedAt = time.GetTimestamp();
         return Loop.Every("finding managers", Period, async stop =>
@@ -84,7 +84,7 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
             }
             else if (time.GetElapsedTime(probedAt) >= ProbePeriod)
             {
-                await ProbeAsync(probe, await TargetsAsync(connected, isSilent, stop), stop);
+                await ProbeAsync(probe, await TargetsAsync(connected, mustProbe, stop), stop);
                 probedAt = time.GetTimestamp();
             }
         });
@@ -92,9 +92,9 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
 
     private static IEnumerable<Uri> AddressesOf(IEnumerable<Node> nodes) => nodes.Select(node => HostPort.Of(node).ToUri());
 
-    private async Task<IEnumerable<Uri>> TargetsAsync(bool connected, Func<Node, bool> isSilent, CancellationToken stop)
+    private async Task<IEnumerable<Uri>> TargetsAsync(bool connected, Func<Node, bool> mustProbe, CancellationToken stop)
     {
-        var nodes = AddressesOf(known().Nodes.Values.Where(node => !connected || isSilent(node)).Shuffle().Take(MaxProbedNodes));
+        var nodes = AddressesOf(known().Nodes.Values.Where(node => !connected || mustProbe(node)).Shuffle().Take(MaxProbedNodes));
         var targets = Managers().Concat(AddressesOf(known().Managers)).Concat(_leads).Concat(nodes);
         return connected ? targets : targets.Concat(AddressBook.Uris(_book?.Nodes.Shuffle().Take(MaxProbedNodes)))
             .Concat((await Task.WhenAll(options.Managers.Select(host => ResolveAsync(host, stop)))).SelectMany(found => found));

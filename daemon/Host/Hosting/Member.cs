@@ -163,7 +163,7 @@ internal sealed partial class Member : IAsyncDisposable
                 new Loop("role", member.FollowRoleAsync) { WakeOn = () => [member.Agent.Follower.Changed] },
                 member._certificates.Watch(() => member.Role.IsConnected),
                 member._directory.Watch(member._nodeProbe, () => member.Role.IsConnected,
-                    node => member.Registry?.Heartbeats.Silence(node.Id) > ManagerPeers.Fresh));
+                    node => member.Manager?.MustProbe(node) == true));
             return member;
         }
         catch

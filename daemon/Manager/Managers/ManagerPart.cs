@@ -151,6 +151,10 @@ internal sealed class ManagerPart : IAsyncDisposable
             Loop.Every("store health", SupervisePeriod, CheckStoreAsync));
     }
 
+    /// <summary>Whether a node may be a manager that has gone on without this one.</summary>
+    public bool MustProbe(Node node) => Registry is { } registry
+        && (registry.Heartbeats.Silence(node.Id) > ManagerPeers.Fresh || Rollback.IsNamedAsManager(registry, node.Name));
+
     /// <summary>Whether this node, which is no manager any more, may give up its store now.</summary>
     public async Task<StoreDisposal> DecideDisposalAsync(CancellationToken cancel) =>
         _services?.Removal?.IsRunning == true ? StoreDisposal.Keep : await _handover.DecideAsync(cancel);

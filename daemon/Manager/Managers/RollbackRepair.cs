@@ -89,6 +89,9 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
             .Where(name => !others.LacksData(name)),
     ];
 
+    /// <summary>Whether a copy with lost changes has a node as a manager.</summary>
+    public bool IsNamedAsManager(ClusterRegistry registry, string name) => Current(registry).Any(one => one.Copy.Managers.Contains(name));
+
     /// <param name="destroyed">Managers that the operator has declared lost.</param>
     /// <returns>Whether a new generation was begun.</returns>
     public async Task<bool> TryAsync(ClusterRegistry registry, IReadOnlyList<string> destroyed, CancellationToken cancel)

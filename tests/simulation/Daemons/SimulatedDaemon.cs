@@ -117,7 +117,7 @@ internal sealed class SimulatedDaemon
             new Loop("ended containers", Period, WithdrawEnded),
             _certificates.Watch(() => _role.IsConnected),
             _directory.Watch(new NodeProbe(_identity, _host.Transport, Life), () => _role.IsConnected,
-                node => Registry?.Heartbeats.Silence(node.Id) > ManagerPeers.Fresh));
+                node => Manager?.MustProbe(node) == true));
     }
 
     /// <summary>Takes the identity that joining again gave.</summary>

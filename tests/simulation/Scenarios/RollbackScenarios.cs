@@ -67,6 +67,17 @@ internal static class RollbackScenarios
         s.Expect(await s.WorkerTokenAsync(s[1]) == token);
     }
 
+    [Cluster(1, 2)]
+    public static async Task A_rolled_back_manager_does_not_wait_for_a_node_that_never_took_up_its_promotion(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.DoAsync(s.Commands.SetRoleAsync(s[1], s[2], NodeRole.Manager));
+
+        s.Faults.RollBack(s[1]);
+
+        await s.ChooseAsync(s[1], take: null);
+    }
+
     [Cluster(3, 1)]
     public static async Task A_member_that_missed_the_rollback_of_the_majority_is_rebuilt(Script s)
     {
