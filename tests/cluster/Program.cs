@@ -4,5 +4,5 @@ namespace OverlayNet.ClusterTests;
 
 internal static class Program
 {
-    private static int Main(string[] arguments) => TestHost.Execute(typeof(Program).Assembly, arguments);
+    private static Task<int> Main(string[] arguments) => TestHost.ExecuteAsync(typeof(Program).Assembly, arguments);
 }

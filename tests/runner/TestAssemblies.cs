@@ -13,7 +13,7 @@ internal sealed class TestAssemblies(string root)
     {
         var project = Directory.GetFiles(Path.Combine(root, "tests", kind), "*.csproj").Single();
         var assembly = Path.ChangeExtension(Path.GetFileName(project), ".dll");
-        return ["dotnet", "exec", Path.Combine(root, "tests", kind, "bin/Release/net10.0", assembly)];
+        return ["dotnet", "exec", Path.Combine(root, "tests", kind, "bin/Release/net11.0", assembly)];
     }
 
     /// <exception cref="InvalidOperationException">An assembly cannot list its tests.</exception>

@@ -1,2 +1,2 @@
 // For 'dotnet test'. tools/test runs each class in a process of its own, and decides how many run at once.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+[assembly: Xunit.v3.Parallelization(Mode = Xunit.Sdk.ParallelMode.None)]

@@ -54,7 +54,7 @@ choose_architecture() {
 
 compile_programs() {
     command -v dotnet >/dev/null ||
-        die "there is no dotnet in PATH" "install the .NET 10 SDK (https://dotnet.microsoft.com/download/dotnet/10.0)"
+        die "there is no dotnet in PATH" "install the .NET 11 SDK (https://dotnet.microsoft.com/download/dotnet/11.0)"
     command -v clang >/dev/null || require gcc build
     programs=$work/programs
     msbuild tools/native.proj -m:4 -v:quiet -p:Rid="$rid" -p:Cross="$cross" -p:Out="$programs/" -p:Version="$version" >"$work/log" 2>&1 || {

@@ -5,6 +5,8 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Dns;
+using AddressRecord = OverlayNet.Dns.AddressRecord;
+using SrvRecord = OverlayNet.Dns.SrvRecord;
 
 namespace OverlayNet.Daemon.Consul;
 

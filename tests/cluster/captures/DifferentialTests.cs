@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using OverlayNet.Contracts;
 using OverlayNet.TestHarness;
-using Xunit.Abstractions;
 using static OverlayNet.TestHarness.CaptureBed;
 
 namespace OverlayNet.ClusterTests.Captures;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using OverlayNet.TestHarness;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Captures;
 

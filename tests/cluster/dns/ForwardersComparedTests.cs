@@ -8,7 +8,6 @@ using OverlayNet.Daemon.Machine;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;
 using OverlayNet.TestHarness;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Dns;
 

@@ -6,7 +6,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using OverlayNet.Kernel;
 using OverlayNet.TestHarness;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Dns;
 

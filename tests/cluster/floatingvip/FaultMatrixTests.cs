@@ -4,7 +4,6 @@ using System.Text;
 using System.Text.Json;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Failover;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Failover;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 

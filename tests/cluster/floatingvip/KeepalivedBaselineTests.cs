@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Net;
 using OverlayNet.TestHarness.Failover;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using OverlayNet.TestHarness;
-using Xunit.Abstractions;
 using static OverlayNet.ClusterTests.FloatingVip.KeepalivedScenario;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

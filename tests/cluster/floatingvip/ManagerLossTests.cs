@@ -3,7 +3,6 @@ using System.Net;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Failover;
 using OverlayNet.TestHarness.Managers;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 

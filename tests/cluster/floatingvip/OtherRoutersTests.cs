@@ -3,7 +3,6 @@ using OverlayNet.ClusterTests.Vrrp;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Vrrp;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 

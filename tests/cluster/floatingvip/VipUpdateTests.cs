@@ -2,7 +2,6 @@ using System.Net;
 using System.Text.Json.Nodes;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Failover;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using OverlayNet.ClusterTests.Managers;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Managers;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using OverlayNet.TestHarness;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Health;
 

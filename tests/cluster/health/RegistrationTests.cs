@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using OverlayNet.TestHarness;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Health;
 

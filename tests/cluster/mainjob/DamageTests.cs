@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using OverlayNet.TestHarness;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.MainJob;
 

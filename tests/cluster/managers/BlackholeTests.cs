@@ -10,7 +10,7 @@ namespace OverlayNet.ClusterTests.Managers;
 
 /// <summary>The outage of Nacos: everything is registered again while one peer swallows what it is sent. It must delay and expire nobody
 /// else.</summary>
-public sealed class BlackholeTests(Xunit.Abstractions.ITestOutputHelper output)
+public sealed class BlackholeTests(ITestOutputHelper output)
 {
     private const int Endpoints = 2000, AtOnce = 8;
 

@@ -1,6 +1,5 @@
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Managers;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Managers;
 

@@ -8,7 +8,7 @@ using OverlayNet.TestHarness.Managers;
 namespace OverlayNet.ClusterTests.Managers;
 
 /// <summary>What one node's daemon costs while nothing happens.</summary>
-public sealed class FootprintTests(Xunit.Abstractions.ITestOutputHelper output)
+public sealed class FootprintTests(ITestOutputHelper output)
 {
     private const int Services = 100;
     private static readonly TimeSpan Settling = TimeSpan.FromSeconds(30), Measured = TimeSpan.FromSeconds(30);

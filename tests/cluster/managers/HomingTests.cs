@@ -12,7 +12,7 @@ namespace OverlayNet.ClusterTests.Managers;
 
 /// <summary>Agents' own client and selector, three hundred times, against three real managers that are restarted one after the
 /// other.</summary>
-public sealed class HomingTests(Xunit.Abstractions.ITestOutputHelper output)
+public sealed class HomingTests(ITestOutputHelper output)
 {
     private const int Agents = 300;
 

@@ -13,7 +13,7 @@ namespace OverlayNet.ClusterTests.Managers;
 /// A registry of many small objects and few large ones through everything that moves it: from one manager to three, backed up, restored,
 /// recovered. The first manager's daemon is killed on the way, again and again: each time the registry is whole, the old one or the new.
 /// </summary>
-public sealed class LargeRegistryTests(Xunit.Abstractions.ITestOutputHelper output)
+public sealed class LargeRegistryTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Long = TimeSpan.FromMinutes(10);
     private readonly Stopwatch _watch = Stopwatch.StartNew();

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Managers;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Managers;
 

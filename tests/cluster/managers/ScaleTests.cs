@@ -18,7 +18,7 @@ namespace OverlayNet.ClusterTests.Managers;
 /// One real manager, and agents that are light: each has a certificate, a watch stream over TLS with a heartbeat a second on it, but
 /// no kernel to program. They begin at the registry's revision, as an agent does that has its file.
 /// </summary>
-public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
+public sealed class RegistryScale(ITestOutputHelper output)
 {
     private const int PerSecond = 10, Changes = 200;
     private static readonly TimeSpan Quiet = TimeSpan.FromSeconds(10);

@@ -9,7 +9,7 @@ using OverlayNet.TestHarness.Managers;
 namespace OverlayNet.ClusterTests.Managers;
 
 /// <summary>Daemons that hardly get a processor: late is not dead.</summary>
-public sealed class StarvedTests(Xunit.Abstractions.ITestOutputHelper output)
+public sealed class StarvedTests(ITestOutputHelper output)
 {
     private const int Endpoints = 2000;
     private static readonly TimeSpan Starved = TimeSpan.FromMinutes(10),

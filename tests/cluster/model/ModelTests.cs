@@ -1,5 +1,4 @@
 using OverlayNet.TestHarness;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Model;
 

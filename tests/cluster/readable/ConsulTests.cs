@@ -7,8 +7,8 @@ namespace OverlayNet.ClusterTests.Readable;
 [Collection(ReadableClusterTests.Name)]
 public sealed class ConsulTests(ReadableCluster readable)
 {
-    /// <summary>Where npm's client is.</summary>
-    internal const string Modules = "/var/cache/overlaynet-test/npm-consul/node_modules";
+    /// <summary>Where the packages of <c>package.json</c> are.</summary>
+    internal const string Modules = "/var/cache/overlaynet-test/npm/node_modules";
 
     [Fact]
     public void Npm_client_registers_passes_a_ttl_check_and_watches()

@@ -9,7 +9,7 @@ public sealed class HttpApiTests
 {
     private const string Validate =
         """
-        const parser = require('/var/cache/overlaynet-test/npm-openapi/node_modules/@readme/openapi-parser');
+        const parser = require('/var/cache/overlaynet-test/npm/node_modules/@readme/openapi-parser');
         parser.validate(process.argv[1]).then(result => console.log(result.valid ? 'valid' : JSON.stringify(result)));
         """;
 

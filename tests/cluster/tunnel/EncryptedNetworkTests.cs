@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Tunnels;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Tunnel;
 

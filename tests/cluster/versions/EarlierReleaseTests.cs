@@ -6,7 +6,6 @@ using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Compatibility;
 using OverlayNet.TestHarness.Managers;
 using OverlayNet.TestHarness.Tunnels;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Versions;
 
@@ -456,7 +455,8 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
             return Path.Combine(tree, "usr/lib/overlaynet");
         }
         Commands.Run("bash", "-c", "git -C \"$0\" archive $1 | tar -xC $2", Tree.Root, commit, tree).Succeeded();
-        Commands.Run(TimeSpan.FromMinutes(14), Path.Combine(tree, "tools", "build")).Succeeded();
+        Commands.Run(TimeSpan.FromMinutes(14), "env", $"CustomBeforeDirectoryBuildTargets={Tree.Library("released.targets")}",
+            Path.Combine(tree, "tools", "build")).Succeeded();
         return Path.Combine(tree, "out");
     }
 }

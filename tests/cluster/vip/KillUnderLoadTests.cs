@@ -1,5 +1,4 @@
 using OverlayNet.TestHarness.Balancing;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Vip;
 

@@ -6,7 +6,6 @@ using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Vrrp;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Vrrp;
 

@@ -7,7 +7,6 @@ using OverlayNet.Kernel.Netlink;
 using OverlayNet.TestHarness.Failover;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Vrrp;
-using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Vrrp;
 

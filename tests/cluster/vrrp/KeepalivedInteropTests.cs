@@ -51,13 +51,13 @@ public sealed class KeepalivedInteropTests
 
     public static TheoryData<Wire> Wires() =>
     [
-        new(VrrpVersion.V2, false, false),
-        new(VrrpVersion.V2, false, false, "1111"),
-        new(VrrpVersion.V2, false, true),
-        new(VrrpVersion.V3, false, false),
-        new(VrrpVersion.V3, false, true),
-        new(VrrpVersion.V3, true, false),
-        new(VrrpVersion.V3, true, true),
+        new Wire(VrrpVersion.V2, false, false),
+        new Wire(VrrpVersion.V2, false, false, "1111"),
+        new Wire(VrrpVersion.V2, false, true),
+        new Wire(VrrpVersion.V3, false, false),
+        new Wire(VrrpVersion.V3, false, true),
+        new Wire(VrrpVersion.V3, true, false),
+        new Wire(VrrpVersion.V3, true, true),
     ];
 
     [Theory]

@@ -1,5 +1,5 @@
 using OverlayNet.TestHarness;
-using Xunit.Abstractions;
+using Xunit.Sdk;
 
 namespace OverlayNet.GuestTests.Framework;
 

@@ -1,7 +1,6 @@
 using OverlayNet.GuestTests.Framework;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Tunnels;
-using Xunit.Abstractions;
 
 namespace OverlayNet.GuestTests.Tunnel;
 

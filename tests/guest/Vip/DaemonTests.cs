@@ -8,7 +8,6 @@ using OverlayNet.GuestTests.Framework;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Balancing;
 using OverlayNet.Vip;
-using Xunit.Abstractions;
 
 namespace OverlayNet.GuestTests.Vip;
 

@@ -2,7 +2,6 @@ using System.Net;
 using OverlayNet.GuestTests.Framework;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Failover;
-using Xunit.Abstractions;
 
 namespace OverlayNet.GuestTests.Vip;
 

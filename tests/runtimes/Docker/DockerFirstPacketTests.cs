@@ -1,6 +1,5 @@
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Runtimes;
-using Xunit.Abstractions;
 
 namespace OverlayNet.RuntimeTests.Docker;
 

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Runtimes;
-using Xunit.Abstractions;
 
 namespace OverlayNet.RuntimeTests.Docker;
 

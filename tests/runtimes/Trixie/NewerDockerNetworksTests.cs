@@ -15,7 +15,7 @@ public sealed class NewerDockerNetworksTests : DockerNetworksScenarios, IClassFi
 
     private DockerHost Host => _cluster.Hosts[0];
 
-    [Docker28Fact]
+    [Fact(Skip = "needs OVERLAYNET_DEBIAN=testing", SkipUnless = nameof(HasDocker28))]
     public void The_highest_gw_priority_gets_the_default_route_and_connections_go_on()
     {
         _cluster.CreateNetwork("z-preferred", "--subnet", "10.87.0.0/24");
@@ -38,7 +38,7 @@ public sealed class NewerDockerNetworksTests : DockerNetworksScenarios, IClassFi
         AwaitGateways("ranked", "10.87.0.1");
     }
 
-    [Docker28Fact]
+    [Fact(Skip = "needs OVERLAYNET_DEBIAN=testing", SkipUnless = nameof(HasDocker28))]
     public void A_network_without_IPv4_is_refused_with_a_remedy()
     {
         Assert.Contains("omit --ipv4=false", Post("networks/create", """
@@ -47,13 +47,9 @@ public sealed class NewerDockerNetworksTests : DockerNetworksScenarios, IClassFi
             """), StringComparison.Ordinal);
     }
 
+    public static bool HasDocker28 => Environment.GetEnvironmentVariable("OVERLAYNET_DEBIAN") == "testing";
+
     /// <summary>This machine's client does not have the newer options.</summary>
     private string Post(string path, string body) => Commands.Run("curl", "-s", "--unix-socket", Host.Socket, "-H",
         "Content-Type: application/json", "-d", body, $"http://docker/{path}").Succeeded().Output;
-
-    private sealed class Docker28FactAttribute : FactAttribute
-    {
-        public Docker28FactAttribute() =>
-            Skip = Environment.GetEnvironmentVariable("OVERLAYNET_DEBIAN") == "testing" ? null : "needs OVERLAYNET_DEBIAN=testing";
-    }
 }

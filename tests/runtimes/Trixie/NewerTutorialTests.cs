@@ -1,7 +1,6 @@
 using OverlayNet.RuntimeTests.Tutorial;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Runtimes;
-using Xunit.Abstractions;
 
 namespace OverlayNet.RuntimeTests.Trixie;
 

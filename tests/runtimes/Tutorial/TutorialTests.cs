@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Runtimes;
-using Xunit.Abstractions;
 
 namespace OverlayNet.RuntimeTests.Tutorial;
 

@@ -10,6 +10,6 @@ internal static class Program
     {
         ["store-writer", var path] => StoreWriterProcess.RunAsync(path),
         ["state-lock", var directory] => StateLockProcess.RunAsync(directory),
-        _ => Task.FromResult(TestHost.Execute(typeof(Program).Assembly, args)),
+        _ => TestHost.ExecuteAsync(typeof(Program).Assembly, args),
     };
 }

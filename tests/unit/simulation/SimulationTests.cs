@@ -5,7 +5,6 @@ using OverlayNet.Simulation.Machines;
 using OverlayNet.Simulation.Scenarios;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Managers;
-using Xunit.Abstractions;
 
 namespace OverlayNet.UnitTests.Simulation;
 

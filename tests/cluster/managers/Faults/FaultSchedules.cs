@@ -4,7 +4,7 @@ using OverlayNet.TestHarness;
 namespace OverlayNet.ClusterTests.Managers.Faults;
 
 /// <summary>Random faults at three real managers while clients write, read and watch; what the clients saw is judged.</summary>
-public sealed class FaultSchedules(Xunit.Abstractions.ITestOutputHelper output)
+public sealed class FaultSchedules(ITestOutputHelper output)
 {
     [Fact]
     public Task Fixed_fault_schedules_lose_nothing() => RunAsync([1, 2, 3, 4]);

@@ -23,7 +23,7 @@ public abstract class ImportFixture : IAsyncLifetime
     /// <summary>Beyond those of release 0.2.</summary>
     protected virtual string[] Features => [];
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         (_fixture, _daemon) = (await RegistryFixture.StartAsync(nodes: 0), await FakeDaemon.Start());
         foreach (var number in (int[])[1, 2])
@@ -37,7 +37,7 @@ public abstract class ImportFixture : IAsyncLifetime
         ResetRegistry();
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _daemon.DisposeAsync();
         await _fixture.DisposeAsync();

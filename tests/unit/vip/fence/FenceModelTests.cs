@@ -1,5 +1,4 @@
 using OverlayNet.Vip.Fence;
-using Xunit.Abstractions;
 
 namespace OverlayNet.UnitTests.Vip.Fence;
 

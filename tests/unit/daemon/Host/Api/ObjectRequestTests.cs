@@ -15,7 +15,7 @@ public sealed class ObjectRequestTests : IAsyncLifetime
     private const string Labels = """{"labels":{"a":"1","b":"x=y"}}""", Web = "/v1/services/web";
     private ApiFixture _api = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _api = await ApiFixture.StartAsync();
         var registry = _api.Registry;
@@ -37,7 +37,7 @@ public sealed class ObjectRequestTests : IAsyncLifetime
         await registry.Vips.CreateAsync(new() { Name = "front", Addresses = ["192.0.2.100/24"], Vrid = 51, Interface = "eth0" });
     }
 
-    public async Task DisposeAsync() => await _api.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _api.DisposeAsync();
 
     [Theory]
     [InlineData("/v1/networks/spare", Labels, "")]

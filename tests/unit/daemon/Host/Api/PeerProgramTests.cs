@@ -14,7 +14,7 @@ public sealed class PeerProgramTests : IAsyncLifetime
 
     private ClusterRegistry Registry => _api.Registry;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _api = await ApiFixture.StartAsync();
         await Registry.Heartbeats.ReceiveAsync(new HeartbeatRequest
@@ -48,7 +48,7 @@ public sealed class PeerProgramTests : IAsyncLifetime
         await Registry.Vips.CreateAsync(Vip("plain", 52) with { NodeLabels = new() { ["edge"] = "b" } });
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _peer.Dispose();
         await _api.DisposeAsync();

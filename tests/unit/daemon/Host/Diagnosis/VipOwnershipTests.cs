@@ -11,7 +11,7 @@ public sealed class VipOwnershipTests : IAsyncLifetime
     private RegistryFixture _fixture = null!;
     private FloatingVip _vip = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync(nodes: 3);
         _vip = (await _fixture.Registry.Vips.CreateAsync(new VipCreateRequest
@@ -25,7 +25,7 @@ public sealed class VipOwnershipTests : IAsyncLifetime
         })).Value;
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task Every_claimant_is_shown_until_it_stops_claiming()

@@ -6,6 +6,7 @@ using OverlayNet.Daemon.Consul;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Dns;
 using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
+using AddressRecord = OverlayNet.Dns.AddressRecord;
 
 namespace OverlayNet.UnitTests.Daemon.Consul;
 

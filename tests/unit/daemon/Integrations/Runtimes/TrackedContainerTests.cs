@@ -25,7 +25,7 @@ public sealed class TrackedContainerTests : IAsyncLifetime, IRuntimeEndpoints
 
     private RuntimeState State => RuntimeStates.Of(All.Single());
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync();
         await _fixture.NetworkAsync();
@@ -34,7 +34,7 @@ public sealed class TrackedContainerTests : IAsyncLifetime, IRuntimeEndpoints
         _tracked = Track();
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task A_stop_signal_is_stored_while_an_inspection_blocks_and_its_answer_does_not_undo_that()

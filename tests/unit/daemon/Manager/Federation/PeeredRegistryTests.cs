@@ -20,7 +20,7 @@ public sealed class PeeredRegistryTests : IAsyncLifetime
 
     private Peer Peer => Now.Peers[West];
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync(nodes: 3);
         await BeatAsync(1, 2, 3);
@@ -32,7 +32,7 @@ public sealed class PeeredRegistryTests : IAsyncLifetime
         await OfferAsync(Web);
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task An_import_follows_the_ports_affinity_and_hash_of_its_export_in_both_directions()

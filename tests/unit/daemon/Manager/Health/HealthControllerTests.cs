@@ -20,7 +20,7 @@ public sealed class HealthControllerTests : IAsyncLifetime
     private HealthController _health = null!;
     private Service _service = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync(nodes: 3);
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
@@ -33,7 +33,7 @@ public sealed class HealthControllerTests : IAsyncLifetime
         await Round();
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _health.DisposeAsync();
         await _fixture.DisposeAsync();

@@ -15,7 +15,7 @@ public sealed class SeveralControllersTests : IAsyncLifetime
     private ClusterRegistry _other = null!;
     private HealthController _first = null!, _second = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync(nodes: 3);
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
@@ -33,7 +33,7 @@ public sealed class SeveralControllersTests : IAsyncLifetime
         Assert.All(Names, name => Assert.Equal(EndpointState.Healthy, State(name)));
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _first.DisposeAsync();
         await _second.DisposeAsync();

@@ -16,7 +16,7 @@ public sealed class BackendNamesTests : IAsyncLifetime
     private string[] _answer = [];
     private Rcode _rcode = Rcode.NoError;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync();
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
@@ -26,7 +26,7 @@ public sealed class BackendNamesTests : IAsyncLifetime
             (_, action, _, message, _) => _events.Add((action, message)), _fixture.Time);
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task The_last_good_answer_stays_while_there_is_none()

@@ -22,7 +22,7 @@ public sealed class RevocationTests : IAsyncLifetime
     /// <summary>Whether the backup has the higher revision, and whether a rollback that nobody has noticed lies between the two.</summary>
     public static TheoryData<bool, bool> Histories => new() { { false, false }, { false, true }, { true, true } };
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _first = await ApiFixture.StartAsync();
         (_store, _registry) = (_first.Store, _first.Registry);
@@ -35,7 +35,7 @@ public sealed class RevocationTests : IAsyncLifetime
         await WriteAsync(new Put(Keys.PeerTokenPrefix + "hash", "{}"u8.ToArray()));
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         if (_store != _first.Store)
         {

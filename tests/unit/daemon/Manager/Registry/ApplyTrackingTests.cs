@@ -24,9 +24,9 @@ public sealed class ApplyTrackingTests : IAsyncLifetime
 
     private ClusterRegistry Registry => _fixture.Registry;
 
-    public async Task InitializeAsync() => _fixture = await RegistryFixture.StartAsync();
+    public async ValueTask InitializeAsync() => _fixture = await RegistryFixture.StartAsync();
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task Edits_by_hand_and_by_unnamed_files_keep_the_owner()

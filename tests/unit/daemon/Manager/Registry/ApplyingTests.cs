@@ -61,9 +61,9 @@ public sealed class ApplyingTests : IAsyncLifetime
         },
     ];
 
-    public async Task InitializeAsync() => _fixture = await RegistryFixture.StartAsync();
+    public async ValueTask InitializeAsync() => _fixture = await RegistryFixture.StartAsync();
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task What_is_exported_is_what_was_asked_for_and_applying_it_changes_nothing()

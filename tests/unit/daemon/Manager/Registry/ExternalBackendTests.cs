@@ -12,14 +12,14 @@ public sealed class ExternalBackendTests : IAsyncLifetime
 
     private Snapshot Current => _fixture.Registry.Current;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync();
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16", subnet6: "fd00:1::/64");
         await _fixture.EndpointAsync("client");
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task They_are_real_servers_like_containers()

@@ -9,7 +9,7 @@ public sealed class NameServerSubnetTests : IAsyncLifetime
 {
     private RegistryFixture _fixture = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync(nodes: 1);
         await _fixture.Registry.Nodes.RegisterAsync(RegistryFixture.Node(2) with
@@ -18,7 +18,7 @@ public sealed class NameServerSubnetTests : IAsyncLifetime
         });
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task An_automatic_subnet_avoids_them() =>

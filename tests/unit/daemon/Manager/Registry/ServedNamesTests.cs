@@ -8,7 +8,7 @@ public sealed class ServedNamesTests : IAsyncLifetime
 {
     private RegistryFixture _f = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _f = await RegistryFixture.StartAsync();
         await _f.NetworkAsync();
@@ -16,7 +16,7 @@ public sealed class ServedNamesTests : IAsyncLifetime
         await _f.Registry.Services.CreateAsync(new ServiceCreateRequest { Name = "api", Network = "net", Aliases = ["shop_api"] });
     }
 
-    public async Task DisposeAsync() => await _f.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _f.DisposeAsync();
 
     [Theory]
     [InlineData("api")]

@@ -13,7 +13,7 @@ public sealed class SeveralServicesTests : IAsyncLifetime
 
     private Snapshot Current => _fixture.Registry.Current;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync();
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
@@ -23,7 +23,7 @@ public sealed class SeveralServicesTests : IAsyncLifetime
         _endpoint = await _fixture.EndpointAsync("shop1", service: "shop,metrics");
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task Each_service_has_a_state_of_its_own()

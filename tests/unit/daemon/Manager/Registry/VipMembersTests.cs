@@ -23,14 +23,14 @@ public sealed class VipMembersTests : IAsyncLifetime
 
     private ClusterRegistry Registry => _fixture.Registry;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync();
         await ReportAsync(1);
         await ReportAsync(2);
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task Removing_the_node_labels_leaves_only_the_named_nodes_eligible()

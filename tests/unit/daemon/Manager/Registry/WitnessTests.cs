@@ -14,7 +14,7 @@ public sealed class WitnessTests : IAsyncLifetime
 
     private ClusterRegistry Registry => _fixture.Registry;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync();
         await Registry.Nodes.RegisterAsync(Witness);
@@ -36,7 +36,7 @@ public sealed class WitnessTests : IAsyncLifetime
         });
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task Its_routes_mtu_and_lack_of_wireguard_restrict_no_network_and_it_builds_none()

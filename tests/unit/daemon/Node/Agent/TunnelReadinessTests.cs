@@ -14,7 +14,7 @@ public sealed class TunnelReadinessTests : IAsyncLifetime
     private long _handshakeAt;
     private int _echoes, _lostEchoes = int.MaxValue;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await RegistryFixture.StartAsync(nodes: 0);
         foreach (var number in (int[])[1, 2, 3])
@@ -30,7 +30,7 @@ public sealed class TunnelReadinessTests : IAsyncLifetime
         _tunnels = new TunnelReadiness(() => [new WireGuardPeer(Key(2)) { HandshakeUnixSeconds = _handshakeAt }], Echo, _time);
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [Theory]
     [InlineData(0, 6)]

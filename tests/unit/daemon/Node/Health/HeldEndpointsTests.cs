@@ -30,7 +30,7 @@ public sealed class HeldEndpointsTests : IAsyncLifetime
             NullLogger.Instance);
     }
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _following = _follower.Loops.RunAsync(_stop.Token);
         var stream = await _manager.StreamFrom(-1);
@@ -64,7 +64,7 @@ public sealed class HeldEndpointsTests : IAsyncLifetime
         Assert.Equal(["retire"], _events);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await _following;

@@ -9,7 +9,7 @@ public sealed class OwnCheckTests : IAsyncLifetime
 {
     private RegistryFixture _fixture = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync();
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
@@ -17,7 +17,7 @@ public sealed class OwnCheckTests : IAsyncLifetime
             new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["80"], Health = ["http:/", "interval=4s"] });
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Fact]
     public async Task An_endpoint_may_be_checked_otherwise_than_its_services_others()

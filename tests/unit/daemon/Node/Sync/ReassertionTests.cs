@@ -20,13 +20,13 @@ public sealed class ReassertionTests : IAsyncLifetime
 
     private IEnumerable<string> Conflicts => Now.Nodes.Values.SelectMany(node => node.Conflicts ?? []).Select(one => one.Message);
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _live = await RegistryFixture.StartAsync(nodes: 3);
         await _live.NetworkAsync("net", "10.5.0.0/27", "fd00:5::/64");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _restored.DisposeAsync();
         await _store.DisposeAsync();

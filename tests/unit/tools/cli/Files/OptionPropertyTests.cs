@@ -129,7 +129,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         }
     }
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _fixture = await RegistryFixture.StartAsync(nodes: 0);
         var registry = _fixture.Registry;
@@ -157,7 +157,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         await registry.WaitForChangeAsync(revision, CancellationToken.None);
     }
 
-    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _fixture.DisposeAsync();
 
     [Theory]
     [MemberData(nameof(AllOptions))]

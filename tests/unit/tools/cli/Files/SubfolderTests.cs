@@ -13,7 +13,7 @@ public sealed class SubfolderTests : IAsyncLifetime
     private bool HasWeb => _api.Registry.Current.Services.Values.Any(service => service.Name == "web");
 
     /// <summary>Applies a network and the service web, then deletes the service's file.</summary>
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _api = await ApiFixture.StartAsync();
         Write("main.yaml", "name: shop\nnetworks:\n  app: {}\n");
@@ -22,7 +22,7 @@ public sealed class SubfolderTests : IAsyncLifetime
         File.Delete(file);
     }
 
-    public async Task DisposeAsync() => await _api.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _api.DisposeAsync();
 
     [Theory]
     [InlineData("edge/web.yaml", Web)]
