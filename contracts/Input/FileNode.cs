@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 namespace OverlayNet.Contracts.Input;
 
 /// <summary>A part of a structured file, whichever language it is written in.</summary>
-public abstract record FileNode(Place Place)
+public closed record FileNode(Place Place)
 {
     /// <summary>The node's YAML tag, such as <c>!reset</c>; null: it has none.</summary>
     public string? Tag { get; init; }

@@ -69,7 +69,7 @@ internal sealed class DynamicZoneView(IDynamicZone zone, DomainSet forwarded, bo
         AddressRecord(var address) => (TypeOf(address), address.GetAddressBytes()),
         SrvRecord(var target, var port, var weight, _) =>
             (RrType.SRV, [0, Priority, (byte)(weight >> 8), (byte)weight, (byte)(port >> 8), (byte)port, .. DnsName.Encode(target)]),
-        _ => (RrType.CNAME, DnsName.Encode(((AliasRecord)record).Target)),
+        AliasRecord(var target) => (RrType.CNAME, DnsName.Encode(target)),
     };
 
     private static RrType TypeOf(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork ? RrType.A : RrType.AAAA;

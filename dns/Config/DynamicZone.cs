@@ -19,7 +19,7 @@ public sealed record ZoneQuery(string[] Labels, RrType Type, IReadOnlyList<strin
 
 public sealed record ZoneAnswer(Rcode Rcode, IReadOnlyList<ZoneRecord> Records);
 
-public abstract record ZoneRecord;
+public closed record ZoneRecord;
 
 public sealed record AddressRecord(IPAddress Address) : ZoneRecord;
 

@@ -64,12 +64,11 @@ public static class Launcher
         using var deadline = new CancellationTokenSource(timeout ?? DefaultTimeout);
         try
         {
-            var reading = Task.WhenAll(
-                process.StandardOutput.ReadToEndAsync(deadline.Token), process.StandardError.ReadToEndAsync(deadline.Token));
+            var reading = process.ReadAllTextAsync(deadline.Token);
             await WriteAsync(process.StandardInput, input, deadline.Token).ConfigureAwait(false);
-            var streams = await reading.ConfigureAwait(false);
+            var (output, error) = await reading.ConfigureAwait(false);
             await process.WaitForExitAsync(deadline.Token).ConfigureAwait(false);
-            return new ToolResult(process.ExitCode, streams[0], streams[1]);
+            return new ToolResult(process.ExitCode, output, error);
         }
         catch (OperationCanceledException)
         {

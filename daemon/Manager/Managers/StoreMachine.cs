@@ -19,7 +19,7 @@ internal static class StoreMachine
         StoreInput.NotJoined when state.Phase == StorePhase.Diverged => (state, StoreAction.Wait),
         StoreInput.Working => (state with { Phase = StorePhase.Serving, FailingSince = null }, StoreAction.Wait),
         StoreInput.Replaced => (new StoreState { Phase = StorePhase.Serving }, StoreAction.Wait),
-        _ => (state with { Phase = StorePhase.Troubled }, StoreAction.Wait),
+        StoreInput.NotJoined or StoreInput.Failed => (state with { Phase = StorePhase.Troubled }, StoreAction.Wait),
     };
 
     private static StoreState Observe(StoreState state, StoreFacts facts)

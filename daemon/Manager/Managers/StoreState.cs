@@ -106,7 +106,7 @@ internal sealed record StoreState
     public bool IsBroken => Facts.IsDataMissing || (KeepsCrashing && !Facts.IsRunning);
 }
 
-internal abstract record StoreInput
+internal closed record StoreInput
 {
     /// <summary>About once a second.</summary>
     public sealed record Checked(StoreFacts Facts) : StoreInput;

@@ -131,7 +131,7 @@ internal sealed partial class FolderNeeds
                 .. Computed().Matches(found.Groups[1].Value + found.Groups[2].Value).Select(part => CodeOf(part.Groups[1].Value))])));
     }
 
-    [GeneratedRegex(@"^(?:public |internal |static |sealed |abstract |partial |readonly |ref |unsafe |file )*(?:class|struct|record struct|record|interface|enum|delegate [\w<>\[\]?]+) (\w+)", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^(?:public |internal |static |sealed |closed |abstract |partial |readonly |ref |unsafe |file )*(?:class|struct|record struct|record|interface|enum|delegate [\w<>\[\]?]+) (\w+)", RegexOptions.Multiline)]
     private static partial Regex TypeDeclaration();
 
     [GeneratedRegex(@"^namespace ([\w.]+)", RegexOptions.Multiline)]

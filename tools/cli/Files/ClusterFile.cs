@@ -88,7 +88,6 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
         TextNode text => [text],
         ListNode list => list.Items.SelectMany(Leaves),
         MapNode map => map.Entries.SelectMany(entry => Leaves(entry.Value)),
-        _ => [],
     };
 
     private static IEnumerable<Place> PlacesIn(FileNode node) =>

@@ -2,7 +2,7 @@ namespace OverlayNet.Tools.Projects;
 
 /// <summary>One change on one host.</summary>
 /// <param name="Old">The containers that it takes out of service.</param>
-internal abstract record UpdateStep(string Node, IReadOnlyList<Container> Old)
+internal closed record UpdateStep(string Node, IReadOnlyList<Container> Old)
 {
     protected string OldNames => string.Join(", ", Old);
 }

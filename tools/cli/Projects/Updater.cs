@@ -30,7 +30,7 @@ internal sealed class Updater(string project, ComposeCli compose, ProjectNodes n
             {
                 StartStep start => StartAsync(service, start, cancellation),
                 RecreateStep recreate => RecreateAsync(service, recreate, cancellation),
-                _ => RemoveAsync(service, step.Old[0], cancellation),
+                RemoveStep => RemoveAsync(service, step.Old[0], cancellation),
             });
         }
     }
