@@ -32,16 +32,18 @@ public sealed class FirstPacketTests
     {
         using var cluster = Cluster.Start(2, 4, EncryptedCluster.Userspace);
         EncryptedCluster.UntilKeys(cluster.Nodes[0]);
-        // Each node's first handshake initiation (type 1, 148 bytes) is lost. Two that cross have the same effect.
-        foreach (var node in cluster.Nodes)
+        // The worker's first handshake initiation (type 1, 148 bytes) is lost. Two that cross have the same effect.
+        // The manager's are all lost, so that the second attempts cannot cross by chance.
+        foreach (var (node, which) in cluster.Nodes.Zip(["", "numgen inc mod 1000 0"]))
             Commands.AsRootIn(node.Netns, "nft", "table inet lossy { chain sent { type filter hook postrouting priority 0; " +
-                "udp length 156 @th,64,8 1 numgen inc mod 1000 0 counter drop; }; }").Succeeded();
+                $"udp length 156 @th,64,8 1 {which} counter drop; }}; }}").Succeeded();
         using var network = new FirstPacketNetwork(cluster, cluster.Nodes[0], ["auto"], "--encrypted");
 
         network.AssertAllAnswered(network.Run(cluster.Nodes[1]));
 
-        Assert.All(cluster.Nodes, node =>
-            Assert.Contains("packets 1 ", Commands.AsRootIn(node.Netns, "nft", "list table inet lossy").Output, StringComparison.Ordinal));
+        string Lost(ClusterNode node) => Commands.AsRootIn(node.Netns, "nft", "list table inet lossy").Output;
+        Assert.Matches("packets [1-9]", Lost(cluster.Nodes[0]));
+        Assert.Contains("packets 1 ", Lost(cluster.Nodes[1]), StringComparison.Ordinal);
     }
 
     [Fact]
