@@ -60,7 +60,7 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
     /// <param name="have">The revision the watcher has; null: none, so a snapshot first.</param>
     /// <param name="incarnation">The incarnation that <paramref name="have"/> is of.</param>
     /// <param name="isPartial">The watcher's copy may lack objects, so it gets a snapshot that is at least as new.</param>
-    /// <param name="pending">Of a watcher that sends heartbeats. Used while there are many watchers.</param>
+    /// <param name="pending">Of an agent, which sends heartbeats; null for other watchers.</param>
     /// <param name="last">Gives the last revision that the watcher may see, which ends the stream; or null while there is none.</param>
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(long? have, long incarnation, TimeProvider time,
         [EnumeratorCancellation] CancellationToken cancel, bool isPartial = false, PendingKeepalive? pending = null,
@@ -97,6 +97,9 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
             {
                 // It comes from a manager that is further on. Thrown back to what is known here, it would see what is gone by.
                 isUpToDate = await confirm!(cancel);
+                // An agent's copy has changes that the registry has lost. It is judged when the agent asks again.
+                if (isUpToDate && pending is not null && next > Volatile.Read(ref _newest).Revision + 1)
+                    yield break;
                 if (isUpToDate)
                     continue;
                 yield return Line(new WatchMessage { Incarnation = incarnation, Revision = newest.Revision, Stale = true });

@@ -115,6 +115,19 @@ public sealed class ChangeFeedTests
         Assert.Empty(pending.Take());
     }
 
+    [Fact]
+    public async Task An_agent_that_is_ahead_of_a_confirmed_registry_is_not_thrown_back()
+    {
+        var feed = new ChangeFeed(Kept, confirm: _ => Task.FromResult(true));
+        feed.Start(_snapshot, 7, []);
+
+        await using var agent = feed.ReadAsync(9, 0, _time, default, pending: new PendingKeepalive()).GetAsyncEnumerator();
+        await using var other = Watch(feed, have: 9);
+
+        Assert.False(await agent.MoveNextAsync());
+        Assert.Equal(7, (await Next(other)).Snapshot!.Revision);
+    }
+
     private ChangeFeed Started()
     {
         var feed = new ChangeFeed(Kept);
