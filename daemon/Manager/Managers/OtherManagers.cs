@@ -53,8 +53,9 @@ internal sealed class OtherManagers(string clusterId, ManagerPeers peers, Manage
     public bool IsServing(string nodeId) =>
         peers.Reports.Any(report => report.NodeId == nodeId && IsServing(report) && report.Revision > 0);
 
-    /// <summary>Whether a node answers, and has no store that it could serve.</summary>
-    public bool LacksData(string name) => directory.Views.Any(view => view.Node == name && view is { HasData: false, Serving: false });
+    /// <summary>Whether a node answers, and has no store that it could serve, or only one from before an incarnation.</summary>
+    public bool IsBehind(string name, long incarnation) =>
+        directory.Views.Any(view => view.Node == name && !view.Serving && (!view.HasData || view.Position.Incarnation < incarnation));
 
     public Task<StoreJoinResponse> JoinAsync(StoreJoinRequest request, CancellationToken cancel) =>
         node.JoinStoreAsync(request, http, MajorityGeneration, cancel);

@@ -86,7 +86,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
     public IReadOnlyList<string> WaitsFor(ClusterRegistry registry) => store.IsExternal ? [] :
     [
         .. Current(registry).SelectMany(one => one.Copy.Managers.Where(name => !SharesStore(registry, name, one))).Distinct()
-            .Where(name => !others.LacksData(name)),
+            .Where(name => !others.IsBehind(name, registry.Current.Incarnation)),
     ];
 
     /// <summary>Whether a copy with lost changes has a node as a manager.</summary>
@@ -102,7 +102,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
             || (destroyed.Count == 0 && newest.Incarnation > current && time.GetElapsedTime(evidence.FirstAt) < NewerGenerationDelay)
             || WaitsFor(registry).Except(destroyed).Any()
             // A manager that has outlived the rollback still has the lost history in memory.
-            || !await registry.ConfirmAsync(cancel))
+            || !await registry.Replica.CatchUpAsync(cancel))
             return false;
         var next = StoreIdentity.Next(Math.Max(current, newest.Incarnation), time.GetUtcNow());
         var (recovery, own) = (registry.History.RecoveryFrom(newest), await registry.Divergence.DescribeAsync(cancel));

@@ -66,6 +66,17 @@ internal static class RestoreScenarios
     public static Task The_other_managers_wait_for_one_that_loses_its_daemon_right_after_its_restore(Script s) =>
         FailAfterRestoreAsync(s, s.Faults.KillDaemon);
 
+    [Cluster(3, 0)]
+    public static async Task The_other_managers_recover_from_one_that_is_destroyed_right_after_its_restore(Script s)
+    {
+        await s.DoAsync(s.RestoreAsync(s[3]));
+
+        s.Faults.Destroy(s[3]);
+
+        await s.RepairAsync(s[1], "recover");
+        await s.DoAsync(s.Commands.RemoveNodeAsync(s[1], "node3"));
+    }
+
     [Cluster(1, 1)]
     public static async Task A_manager_whose_promotion_a_restore_undoes_saves_its_registry(Script s)
     {

@@ -78,6 +78,26 @@ internal static class RollbackScenarios
         await s.ChooseAsync(s[1], take: null);
     }
 
+    [Cluster(3, 0)]
+    public static async Task A_rolled_back_manager_does_not_wait_for_one_whose_store_is_from_an_earlier_generation(Script s)
+    {
+        s.Faults.KillDaemon(s[2]);
+        s.Faults.KillDaemon(s[3]);
+        s.Faults.Destroy(s[1]);
+        await s.DoAsync(s.RestoreAsync(s[1]));
+        s.Faults.SnapshotDisks();
+        var restored = s.Registry.Incarnation;
+        s.Faults.Boot(s[3]);
+        // Its agent follows the move to etcd, but its store cannot.
+        s.Faults.Boot(s[2]);
+        s.Faults.FillDisk(s[2]);
+        await s.UntilAsync(() => s[2].Daemon!.Follower.Committed.Incarnation > restored);
+
+        s.Faults.RollBack(s[1], s[3]);
+
+        await s.ConvergeAsync();
+    }
+
     [Cluster(3, 1)]
     public static async Task A_member_that_missed_the_rollback_of_the_majority_is_rebuilt(Script s)
     {

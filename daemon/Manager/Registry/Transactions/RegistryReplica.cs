@@ -123,9 +123,12 @@ internal sealed partial class RegistryReplica
 
     /// <summary>Waits until memory has everything that was acknowledged by any manager before this call.</summary>
     /// <returns>False: it cannot be said, for want of a majority.</returns>
-    public async Task<bool> ConfirmAsync(CancellationToken cancel)
+    public async Task<bool> ConfirmAsync(CancellationToken cancel) => !_options.IsSuperseded() && await CatchUpAsync(cancel);
+
+    /// <summary>The same for this store alone, which another may have superseded.</summary>
+    public async Task<bool> CatchUpAsync(CancellationToken cancel)
     {
-        if (IsStale)
+        if (Store.SinceConfirmed > StaleAfter)
             return false;
         using var limit = cancel.WithTimeout(StaleAfter, _options.Time);
         try
