@@ -26,8 +26,7 @@ cp -a "%{_sourcedir}/root/." "%{buildroot}"
 
 %pre
 # The scripts are shared with the Debian package, and take dpkg's arguments. rpm's is the number of versions that will be installed.
-[ "$1" = 1 ] || exit 0
-set -- install
+if [ "$1" = 1 ]; then set -- install; else set -- upgrade; fi
 %include %{_sourcedir}/preinst
 
 %post

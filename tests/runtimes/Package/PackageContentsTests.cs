@@ -36,6 +36,19 @@ public sealed class PackageContentsTests
         Assert.StartsWith($"{tool}: {error}\nremedy: ", result.Error);
     }
 
+    [Theory]
+    [InlineData("flags\t\t: fpu sse sse2 pni cx16", 1)]
+    [InlineData("flags\t\t: fpu sse sse2 pni ssse3 cx16 sse4_1 sse4_2 popcnt", 0)]
+    [InlineData("Features\t: fp asimd", 0)]
+    public void An_upgrade_is_refused_on_a_processor_that_cannot_run_the_programs(string cpuinfo, int code)
+    {
+        var result = Commands.Run("unshare", "--mount", "sh", "-ec",
+            "mount -t tmpfs none /proc; echo \"$1\" >/proc/cpuinfo; sh \"$0\" upgrade",
+            Path.Combine(Tree.Root, "tools/packaging/preinst"), cpuinfo);
+
+        Assert.Equal((code, code != 0), (result.Code, result.Error.Contains("needs x86-64-v2", StringComparison.Ordinal)));
+    }
+
     private static void AssertRpm(string architecture)
     {
         using var packages = new PackageBuilder();
