@@ -54,6 +54,18 @@ internal sealed class Invariants
             RequireDistinct(host.Daemon!.Registry?.Current.Endpoints.Values ?? [], $"endpoints on {host.Name}");
     }
 
+    /// <summary>A registry may forget a container, but must not give its address away while it waits for its node's report.</summary>
+    public void CheckStart(Endpoint started)
+    {
+        var awaited = _world.Managers.Select(host => host.Daemon!.Registry)
+            .Where(registry => registry?.Current.Endpoints.ContainsKey(started.Id) == true)
+            .SelectMany(registry => registry!.Nodes.WaitingFor).ToHashSet();
+        var others = _world.Hosts.Where(host => awaited.Contains(host.Name)).SelectMany(host => host.Containers.Values)
+            .Where(other => other.NodeId != started.NodeId && other.NetworkId == started.NetworkId);
+        if (others.FirstOrDefault(other => Equals(other.Address4, started.Address4)) is { } twin)
+            _world.Fail("ownership", $"{started.Name} gets {twin.Address4}, which {twin.Name} has on a node that has not reported yet");
+    }
+
     /// <summary>The cluster has converged on this registry.</summary>
     public void CheckEnd(Host manager, string workerToken)
     {

@@ -11,13 +11,10 @@ internal sealed class Ledger
     /// <summary>The keys in the saved copies that <c>status</c> has named.</summary>
     public HashSet<string> Saved { get; } = [];
 
-    /// <summary>The keys of objects that existed when the operator last chose to replace the cluster state.</summary>
-    public HashSet<string> Discardable { get; } = [];
-
     /// <summary>Worker tokens that were rotated, and of whose return the operator has not been warned.</summary>
     public HashSet<string> Revoked { get; } = [];
 
-    /// <summary>Generations that a restore or the choice of a history has begun, in which nodes may stop serving what they had.</summary>
+    /// <summary>The last generation whose copies a restore or the choice of a history has discarded.</summary>
     public long ChosenUpTo { get; set; }
 
     /// <summary>How many such commands are running.</summary>

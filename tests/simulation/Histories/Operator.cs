@@ -13,6 +13,9 @@ internal sealed class Operator(World world)
     private const int MaxVips = 2;
     private int _networks, _vips, _backups;
 
+    /// <summary>A container has got its address.</summary>
+    public event Action<Endpoint>? Started;
+
     private Ledger Ledger => world.Ledger;
 
     /// <summary>The newest backup that was copied off a host; null: none.</summary>
@@ -43,7 +46,13 @@ internal sealed class Operator(World world)
 
     /// <param name="network">Null: any.</param>
     public Task<bool> StartContainerAsync(Host host, string name, Network? network = null) => world.CommandAsync(host, $"run {name}",
-        () => host.StartContainerAsync(name, network ?? host.Daemon!.Follower.Current.Networks.Values.First()));
+        async () =>
+        {
+            var isNew = !host.Containers.ContainsKey(name);
+            await host.StartContainerAsync(name, network ?? host.Daemon!.Follower.Current.Networks.Values.First());
+            if (isNew && host.Containers.TryGetValue(name, out var started))
+                Started?.Invoke(started);
+        });
 
     public Task<bool> RotateTokenAsync(Host manager) => world.CommandAsync(manager, "token rotate worker", async () =>
     {
@@ -65,8 +74,16 @@ internal sealed class Operator(World world)
         Backup = file;
     });
 
-    public Task<bool> RestoreAsync(Host host, RestoreRequest request) => ChooseAsync(host, $"restore {request.File}",
-        () => host.Daemon is { } daemon ? daemon.Manager!.Recovery.RestoreAsync(request, default) : host.RestoreAsync(request.File));
+    public async Task<bool> RestoreAsync(Host host, RestoreRequest request)
+    {
+        var knowsAllRotations = Ledger.SplitAt is null && host.Daemon?.Manager is { IsWorking: true, StoreProblem: null };
+        var isDone = await ChooseAsync(host, $"restore {request.File}",
+            () => host.Daemon is { } daemon ? daemon.Manager!.Recovery.RestoreAsync(request, default) : host.RestoreAsync(request.File));
+        // The next rotation or warning would hide it from the check at the end.
+        if (isDone && knowsAllRotations)
+            _ = CheckTokenAsync(host, [.. Ledger.Revoked]);
+        return isDone;
+    }
 
     public Task<bool> RecoverAsync(Host manager, IReadOnlyList<string> destroyed) =>
         world.CommandAsync(manager, $"recover --destroyed {string.Join(' ', destroyed)}", async () =>
@@ -138,6 +155,12 @@ internal sealed class Operator(World world)
         return world.CommandAsync(host, $"join {manager.Name} as {role}", () => host.JoinAsync(manager, role));
     }
 
+    private Task<bool> CheckTokenAsync(Host manager, HashSet<string> revoked) => world.CommandAsync(manager, "token worker", async () =>
+    {
+        if (revoked.Contains((await manager.CallAsync(TokensApi.Show)).Worker))
+            world.Fail("revocation", "a restore has made a rotated worker token valid again, and has not said so");
+    });
+
     /// <summary><c>status</c> prints it as the only repair, so it is no choice, and must not take anything from a node.</summary>
     private Task<bool> RestoreAsAdvisedAsync(Host host, RestoreRequest request) =>
         world.CommandAsync(host, $"restore {request.File}", async () =>
@@ -152,7 +175,9 @@ internal sealed class Operator(World world)
         Ledger.Choosing++;
         // The command may have had its effect although it fails, or its daemon is killed.
         using var end = new EndOfChoice(world, host);
-        Ledger.Read(await run());
+        var report = await run();
+        Ledger.Read(report);
+        end.Chosen = report.Incarnation;
     });
 
     private List<SimulatedDaemon> NewerManagers(Host asker, RegistryPosition? position) =>
@@ -177,6 +202,9 @@ internal sealed class Operator(World world)
 
         public EndOfChoice(World world, Host host) => (_world, _killed) = (world, host.Daemon?.Life.Ended.Register(End));
 
+        /// <summary>The generation that the command has reported; null: it has not returned.</summary>
+        public long? Chosen { get; set; }
+
         public void Dispose()
         {
             _killed?.Dispose();
@@ -189,7 +217,8 @@ internal sealed class Operator(World world)
                 return;
             _isEnded = true;
             _world.Ledger.Choosing--;
-            _world.Ledger.ChosenUpTo = _world.Lan.Clock.UtcNow.ToUnixTimeSeconds() + 1;
+            var discarded = Chosen - 1 ?? _world.Lan.Clock.UtcNow.ToUnixTimeSeconds() + 1;
+            _world.Ledger.ChosenUpTo = Math.Max(_world.Ledger.ChosenUpTo, discarded);
         }
     }
 }

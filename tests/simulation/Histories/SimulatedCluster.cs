@@ -18,6 +18,7 @@ internal sealed class SimulatedCluster : IAsyncDisposable
     public SimulatedCluster(World world)
     {
         (World, Operator, Faults, _invariants) = (world, new Operator(world), new Faults(world), new Invariants(world));
+        Operator.Started += _invariants.CheckStart;
         Supervisor.Failed += Failed;
     }
 
