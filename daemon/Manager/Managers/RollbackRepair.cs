@@ -106,8 +106,9 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
             return false;
         var next = StoreIdentity.Next(Math.Max(current, newest.Incarnation), time.GetUtcNow());
         var (recovery, own) = (registry.History.RecoveryFrom(newest), await registry.Divergence.DescribeAsync(cancel));
-        // A rollback that restarted no manager left no mark on the timelines.
-        var isVisible = newest.Incarnation != current || recovery.SurvivingTimeline is not null;
+        // A rollback that restarted no manager left no mark on the timelines, and a few changes may come before the mark.
+        var isVisible = (newest.Incarnation != current || recovery.SurvivingTimeline is not null)
+            && all.TrueForAll(one => one.Node is null || recovery.History!.Lacks(one.Copy.Position));
         var from = isVisible ? recovery.History! : recovery.History! with { Revision = recovery.Base!.Revision };
         var lineage = registry.Divergence.Lineage.Then(next, from, own);
         // Further nodes are listed when they ask again. These few keep the configuration from being changed until then.

@@ -115,6 +115,22 @@ internal static class RollbackScenarios
         s.Expect(s.Registry.Endpoints.Values.Count(endpoint => endpoint.Name is "far" or "near") == 2);
     }
 
+    [Cluster(4, 1)]
+    public static async Task A_change_before_the_new_timeline_hides_no_rollback(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        s.Faults.ClosePorts(s[4], EtcdPeerPort);
+        await s.WaitAsync(1.5);
+        await s.DoAsync(s.Commands.CreateNetworkAsync(s[1]));
+        await s.WaitAsync(0.5);
+
+        s.Faults.RollBack(s[1], s[2], s[3]);
+
+        await s.UntilStatusAsync(s[1], "network net1");
+        s.Faults.Heal();
+        await s.ChooseAsync(s[1], take: s[4]);
+    }
+
     [Cluster(3, 0)]
     public static async Task A_demoted_manager_stays_a_worker_when_the_others_are_rolled_back(Script s)
     {
