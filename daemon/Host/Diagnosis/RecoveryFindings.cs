@@ -51,17 +51,22 @@ internal sealed class RecoveryFindings(
     private Finding? Lockout()
     {
         var (role, end) = (identity.Membership.Role, identity.Certificate.NotAfter.ToUniversalTime());
-        var other = directory.Recent.All.Where(node => node.OtherAuthoritySince is not null).MaxBy(node => node.OtherAuthoritySince);
+        var other = directory.Recent.All.Where(node => node.OtherAuthoritySince is not null)
+            .MaxBy(node => (HasNewerData(node), node.OtherAuthoritySince));
         if (end < local.Time.GetUtcNow())
             return DoctorChecks.CertificateExpired.Found(Name, $"this node's certificate expired at {end:u}", null,
                 Renewal(other?.Address));
         var isOutdated = manager is { IsWorking: true }
-            ? other?.OtherAuthoritySince > identity.Authorities.Max(authority => authority.NotBefore)
+            ? other?.OtherAuthoritySince > identity.Authorities.Max(authority => authority.NotBefore) || HasNewerData(other)
             : local.Follower.Stale || heartbeat.Trouble is not null;
         return other is null || !isOutdated ? null : DoctorChecks.CertificateAuthority.Found(Name,
             $"the manager at {other.Address.Authority} has another CA than this node, after a restore or rollback across a CA rotation",
             null, Rejoin.Remedy(role, other.Address.Authority));
     }
+
+    /// <summary>This manager was rolled back, and waits for that node's store.</summary>
+    private bool HasNewerData(ProbedNode? other) => manager?.Registry is { } registry
+        && Known.Nodes.GetValueOrDefault(other?.ShownId ?? "") is { } node && manager.Rollback.WaitsFor(registry).Contains(node.Name);
 
     /// <param name="working">Another manager that works; null: none was found.</param>
     private string Renewal(Uri? working) => (manager, signingFailure) switch

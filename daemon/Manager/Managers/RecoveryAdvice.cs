@@ -8,5 +8,6 @@ internal static class RecoveryAdvice
         $"{CheckFirst("that 'overlaynet node ls --managers' lists as unreachable")}, see 'overlaynet recover --help'";
 
     public static string CheckFirst(string managers) =>
-        $"check the managers {managers} on their own hosts, because they may be running without this one; only if they are lost for good";
+        $"check the managers {managers} on their own hosts, because they may be running without this one; " +
+        "only if they or their data are lost for good";
 }

@@ -111,7 +111,9 @@ internal sealed class Operator(World world)
                .Append(host.Daemon.Rejection)
            where remedy?.Contains(Run, StringComparison.Ordinal) == true
            let command = remedy[(remedy.IndexOf(Run, StringComparison.Ordinal) + Run.Length)..]
-           where command.Split(' ') is not (["node", "rm", ..] or ["recover", ..]) || command.Split(' ').All(IsGone)
+           let words = command.Split(' ')
+           where words is not ["node", "rm", ..] || words.All(IsGone)
+           where words is not ["recover", ..] || words.All(word => IsGone(word) || IsExpiredWithoutData(word))
            select (host, command),
     ];
 
@@ -193,6 +195,10 @@ internal sealed class Operator(World world)
     /// <summary>Whether a word is not the name of a host that is a member.</summary>
     private bool IsGone(string word) => world.Hosts.Find(host => host.Name == word) is not { } host
         || (host.IsRunning && host.Daemon is null or { IsRemoved: true });
+
+    /// <summary>Such a manager cannot tell the others that it has no data, but its <c>status</c> says so.</summary>
+    private bool IsExpiredWithoutData(string name) => world.Managers.Exists(host => host.Name == name
+        && !host.Daemon!.Manager!.Store.HasData && host.Machine.Identity!.Current.Certificate.NotAfter < world.Lan.Clock.UtcNow);
 
     private sealed class EndOfChoice : IDisposable
     {
