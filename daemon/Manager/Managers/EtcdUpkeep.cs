@@ -30,7 +30,7 @@ internal sealed class EtcdUpkeep(DaemonOptions options, LocalMember own, TimePro
         {
             try
             {
-                return await AddLearnerAsync(store, token, request, isStrict, cancel);
+                return await AddLearnerAsync(store, token, request, isStrict, time.GetElapsedTime(started), cancel);
             }
             catch (GrpcException e) when (time.GetElapsedTime(started) < AddTimeout
                 && (e.IsTransient || e.Code == GrpcCode.FailedPrecondition))
@@ -87,15 +87,16 @@ internal sealed class EtcdUpkeep(DaemonOptions options, LocalMember own, TimePro
 
     /// <param name="isStrict">An etcd that an earlier release started adds no learner while a voter is dead.</param>
     private async Task<StoreJoinResponse> AddLearnerAsync(EtcdStore store, string token, StoreJoinRequest request, bool isStrict,
-        CancellationToken cancel)
+        TimeSpan waited, CancellationToken cancel)
     {
         var members = await EtcdMembers.ListAsync(store, cancel);
         foreach (var member in members)
         {
             // Who asks for a place has no data: a member at its address is what it was before its disk was lost.
             var isItself = member.Peer == request.PeerUrl;
-            if (!isItself
-                && (member.Status is not null || member.Member.Name == own.Place.Name || !IsSuspectFor(member, StabilisationTime)))
+            // The leader's checks pause while this request waits for the only place for a learner.
+            var isOverdue = IsSuspectFor(member, StabilisationTime) || (!member.Votes && waited >= StabilisationTime);
+            if (!isItself && (member.Status is not null || member.Member.Name == own.Place.Name || !isOverdue))
                 continue;
             // The learner may never start, so the leader removes a dead voter later.
             if (!isItself && member.Votes && !isStrict)

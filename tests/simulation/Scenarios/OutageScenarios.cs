@@ -6,6 +6,22 @@ namespace OverlayNet.Simulation.Scenarios;
 
 internal static class OutageScenarios
 {
+    [Cluster(1, 2)]
+    public static async Task A_learner_that_never_starts_does_not_keep_the_next_manager_out(Script s)
+    {
+        s.Faults.ClosePorts(s[1], EtcdPeerPort);
+        await s.DoAsync(s.Commands.SetRoleAsync(s[1], s[2], NodeRole.Manager));
+        await s.DoAsync(s.Commands.SetRoleAsync(s[1], s[3], NodeRole.Manager));
+        await s.UntilAsync(() => s.Hosts.Exists(host => host != s[1] && host.Daemon!.Manager?.Store.Record is not null));
+        var (learner, next) = s[2].Daemon!.Manager?.Store.Record is null ? (s[3], s[2]) : (s[2], s[3]);
+
+        s.Faults.Heal();
+        s.Faults.PowerOff(learner);
+
+        await s.WaitAsync(15);
+        s.Expect(next.Daemon!.Manager?.IsWorking == true);
+    }
+
     [Cluster(3, 0)]
     public static async Task A_closed_port_starts_no_rebuild(Script s)
     {
