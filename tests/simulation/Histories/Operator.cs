@@ -77,11 +77,13 @@ internal sealed class Operator(World world)
     public async Task<bool> RestoreAsync(Host host, RestoreRequest request)
     {
         var knowsAllRotations = Ledger.SplitAt is null && host.Daemon?.Manager is { IsWorking: true, StoreProblem: null };
+        // A rotation during the restore makes the other managers' store diverge.
+        string[] earlier = [.. Ledger.Revoked];
         var isDone = await ChooseAsync(host, $"restore {request.File}",
             () => host.Daemon is { } daemon ? daemon.Manager!.Recovery.RestoreAsync(request, default) : host.RestoreAsync(request.File));
         // The next rotation or warning would hide it from the check at the end.
         if (isDone && knowsAllRotations)
-            _ = CheckTokenAsync(host, [.. Ledger.Revoked]);
+            _ = CheckTokenAsync(host, [.. earlier.Intersect(Ledger.Revoked)]);
         return isDone;
     }
 
