@@ -59,7 +59,7 @@ public sealed class DivergenceTests
         reconnect();
 
         UntilStatus(other, "its data has changes that the other managers lack");
-        UntilStatus(alone, "has network later");
+        UntilStatus(alone, "only node2, node3 have network later");
         Take(alone, other);
         Converge(alone, world.Nodes);
         ManagersCluster.UntilVoters(alone, 3);
