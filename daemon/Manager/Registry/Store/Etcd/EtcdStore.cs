@@ -120,7 +120,7 @@ public sealed partial class EtcdStore : IRegistryStore
     {
         KeyRange.CheckPrefix(prefix);
         var items = new List<StoredValue>();
-        var size = FirstPage;
+        var (size, isWhole) = (FirstPage, prefix.Length == 0 && after is null && limit == 0 && atRevision is null);
         while (true)
         {
             var page = limit == 0 ? size : Math.Min(size, limit - items.Count);
@@ -144,6 +144,8 @@ public sealed partial class EtcdStore : IRegistryStore
             ThrowIfOther(answer.Header);
             // The pages after the first show the revision of the first.
             atRevision ??= answer.Header.Revision;
+            if (isWhole && !stale && items.Count == 0)
+                await ThrowIfEarlierAsync(atRevision.Value, cancel);
             items.AddRange(answer.Kvs.Select(Value));
             if (!answer.More || items.Count == limit)
                 return new RangePage(items, Await(atRevision.Value), answer.More);
@@ -298,6 +300,16 @@ public sealed partial class EtcdStore : IRegistryStore
             EtcdMethods.Range, new RangeRequest { Key = _identityKey }, RangeResponse.Parser, EtcdClient.AttemptTimeout, cancel);
         return answer.Kvs.FirstOrDefault()?.Value != _identityValue || answer.Header.ClusterId != _clusterId
             || answer.Header.Revision < seen;
+    }
+
+    /// <summary>A rollback can take etcd back to an earlier incarnation, whose keys must not pass for this one's.</summary>
+    private async Task ThrowIfEarlierAsync(long revision, CancellationToken cancel)
+    {
+        var answer = await _client.ReadAsync(
+            EtcdMethods.Range, new RangeRequest { Key = _identityKey, Revision = revision }, RangeResponse.Parser, cancel);
+        if (answer.Kvs is [var stored]
+            && JsonSerializer.Deserialize(stored.Value.Span, EtcdJson.Default.StoreIdentity).Incarnation < Identity.Incarnation)
+            throw new RegistryStoreException("etcd has gone back to an earlier generation of the cluster state");
     }
 
     /// <summary>Begins the next incarnation in place, together with one write. Does nothing if another manager was faster.</summary>
