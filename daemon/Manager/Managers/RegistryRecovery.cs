@@ -118,8 +118,15 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             throw Refuse.Conflict("say-destroyed", "destroyed", string.Join(", ", missing),
                 "this manager was rolled back, and these managers may have newer cluster state",
                 $"{RecoveryAdvice.CheckFirst(string.Join(' ', missing))}, run: overlaynet recover --destroyed {string.Join(' ', missing)}");
-        if (!await manager.Rollback.TryAsync(registry, missing, cancel))
-            throw Refuse.Unavailable("another manager has newer cluster state", "wait until this manager has joined it");
+        try
+        {
+            if (!await manager.Rollback.TryAsync(registry, missing, cancel))
+                throw Refuse.Unavailable("another manager has newer cluster state", "wait until this manager has joined it");
+        }
+        catch (RegistryStoreException e)
+        {
+            throw Refuse.Unavailable(e);
+        }
         return new StepsReport
         {
             Steps = ["continued from this manager's rolled-back cluster state; all nodes report their running containers"],
