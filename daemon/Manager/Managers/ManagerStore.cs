@@ -320,7 +320,8 @@ internal sealed class ManagerStore : IAsyncDisposable
                 && StateDisk.Problem(_options.State) is null,
             IsDataMissing = record is not null && !Process.IsRunning && _member.IsDataMissing(record),
             HasQuorum = Switch?.SinceConfirmed < StoreReader.MaxUnconfirmed,
-            IsSuperseded = generation > 0 && _others.NewestElsewhere > generation,
+            // Any store is better than none, however late its generation was.
+            IsSuperseded = generation > 0 && _others.NewestElsewhere > (_state.IsBroken ? 0 : generation),
             IsContradicted = plan.IsContradicted,
             OthersServe = _others.Serve,
             OthersCanJudge = _others.CanJudge,

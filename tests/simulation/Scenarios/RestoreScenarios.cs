@@ -45,6 +45,18 @@ internal static class RestoreScenarios
         s.Expect(hasLater());
     }
 
+    [Cluster(3, 0)]
+    public static async Task A_manager_that_loses_the_store_of_its_own_recovery_returns_to_the_majority(Script s)
+    {
+        s.Faults.ClosePorts(s[3], ApiPort, EtcdClientPort, EtcdPeerPort);
+        await s.WaitAsync(10);
+        await s.DoAsync(s.Commands.RecoverAsync(s[3], ["node1", "node2"]));
+
+        s.Faults.LoseStore(s[3]);
+
+        await s.ConvergeAsync();
+    }
+
     [Cluster(1, 1)]
     public static async Task The_restore_that_status_names_removes_no_network(Script s)
     {
