@@ -55,11 +55,12 @@ internal sealed class Invariants
     }
 
     /// <summary>A registry may forget a container, but must not give its address away while it waits for its node's report.</summary>
-    public void CheckStart(Endpoint started)
+    public void CheckStart(Endpoint started, List<string> awaitedBefore)
     {
+        // A wait that began during the command may have begun after the address was assigned.
         var awaited = _world.Managers.Select(host => host.Daemon!.Registry)
             .Where(registry => registry?.Current.Endpoints.ContainsKey(started.Id) == true)
-            .SelectMany(registry => registry!.Nodes.WaitingFor).ToHashSet();
+            .SelectMany(registry => registry!.Nodes.WaitingFor).Intersect(awaitedBefore).ToHashSet();
         var others = _world.Hosts.Where(host => awaited.Contains(host.Name)).SelectMany(host => host.Containers.Values)
             .Where(other => other.NodeId != started.NodeId && other.NetworkId == started.NetworkId);
         if (others.FirstOrDefault(other => Equals(other.Address4, started.Address4)) is { } twin)

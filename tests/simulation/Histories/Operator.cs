@@ -13,8 +13,8 @@ internal sealed class Operator(World world)
     private const int MaxVips = 2;
     private int _networks, _vips, _backups;
 
-    /// <summary>A container has got its address.</summary>
-    public event Action<Endpoint>? Started;
+    /// <summary>A container has got its address. The names are of the nodes whose reports a registry awaited when it asked.</summary>
+    public event Action<Endpoint, List<string>>? Started;
 
     private Ledger Ledger => world.Ledger;
 
@@ -49,9 +49,10 @@ internal sealed class Operator(World world)
         async () =>
         {
             var isNew = !host.Containers.ContainsKey(name);
+            var awaited = world.Managers.SelectMany(manager => manager.Daemon!.Registry?.Nodes.WaitingFor ?? []).ToList();
             await host.StartContainerAsync(name, network ?? host.Daemon!.Follower.Current.Networks.Values.First());
             if (isNew && host.Containers.TryGetValue(name, out var started))
-                Started?.Invoke(started);
+                Started?.Invoke(started, awaited);
         });
 
     public Task<bool> RotateTokenAsync(Host manager) => world.CommandAsync(manager, "token rotate worker", async () =>
