@@ -25,7 +25,7 @@ public abstract record ApiOperation(string Method, string Path, Access Access, s
     /// <summary>Other daemons send the body, and may be of a newer release.</summary>
     public bool AllowsUnknownFields { get; init; }
 
-    /// <summary>It changes nothing that the operator has to choose after a divergence, or it ends one.</summary>
+    /// <summary>It changes nothing that the operator has to choose after a divergence, ends one, or checks that itself.</summary>
     public bool IsAllowedWhileDiverged { get; init; }
 
     /// <summary>Null: the server's default.</summary>

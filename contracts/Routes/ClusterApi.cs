@@ -37,7 +37,7 @@ public static class ClusterApi
 
     public static readonly ApiOperation<JoinRequest, JoinResponse> Join = new("POST", "/v1/join", Access.Anyone,
         "Add the calling node to the cluster, using a join token")
-    { AllowsUnknownFields = true };
+    { AllowsUnknownFields = true, IsAllowedWhileDiverged = true };
 
     public static readonly ApiOperation<NoBody, NoBody> Authority = new("GET", "/v1/ca", Access.Anyone,
         "Return the cluster CA certificate (PEM); old and new during a CA rotation")

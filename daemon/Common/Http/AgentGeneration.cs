@@ -29,11 +29,19 @@ internal static class AgentGeneration
     {
         if (route.Method == "GET" || route.IsAllowedWhileDiverged || call.Services.Registry is not { } registry)
             return;
-        var isConfiguration = route.Access is Access.Manage or Access.Anyone;
-        if (isConfiguration && registry.IsRolledBack)
-            throw Refuse.Outdated();
+        if (route.Access is Access.Manage or Access.Anyone)
+            CheckConfigurationChange(registry);
         // A node with another history keeps the changes of its containers in its journal.
-        if (isConfiguration ? registry.HasDiverged() : call.Caller.NodeId is { } caller && registry.HasDiverged(caller))
+        else if (call.Caller.NodeId is { } caller && registry.HasDiverged(caller))
+            throw Refuse.WhileDiverged();
+    }
+
+    /// <exception cref="RegistryException">503: the registry may yet give way to another.</exception>
+    public static void CheckConfigurationChange(IServedRegistry registry)
+    {
+        if (registry.IsRolledBack)
+            throw Refuse.Outdated();
+        if (registry.HasDiverged())
             throw Refuse.WhileDiverged();
     }
 

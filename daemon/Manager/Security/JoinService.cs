@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 
@@ -29,7 +30,10 @@ public sealed partial class JoinService(
             throw Refused(request, from, verdict.Problem);
         var previousId = await PreviousIdAsync(request, cancel);
         var member = registry.Current.Nodes.GetValueOrDefault(previousId ?? "") is { Unadmitted: false } known ? known : null;
-        if (member?.Role == NodeRole.Manager && role != NodeRole.Manager)
+        // A manager only gets a new certificate, without which its store cannot be compared with this one.
+        if (member?.Role != NodeRole.Manager)
+            AgentGeneration.CheckConfigurationChange(registry);
+        else if (role != NodeRole.Manager)
             throw Refuse.Invalid("token-invalid", "token", null, $"node '{member.Name}' is a manager, but this is a worker token",
                 "use the token from 'overlaynet token show manager'");
         if (member is null && request.Witness)

@@ -221,4 +221,24 @@ internal static class RollbackScenarios
         await s.RepairAsync(s[2], "recover");
         await s.RepairAsync(s[1], "join");
     }
+
+    [Cluster(3, 1)]
+    public static async Task Rolled_back_managers_let_the_one_with_an_older_CA_join_while_they_wait_for_it(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.DoAsync(s.Commands.RotateAuthorityAsync(s[1]));
+        await s.WaitAsync(60);
+        s.Faults.RollBack(s[3]);
+        s.Faults.SnapshotDisks();
+        s.Faults.PowerOff(s[3]);
+        var generation = s.Registry.Incarnation;
+        await s.DoAsync(s.RestoreAsync(s[1]));
+        await s.UntilAsync(() => s[4].Daemon!.Follower.Committed.Incarnation > generation);
+
+        s.Faults.RollBack(s[1], s[2], s[3]);
+
+        await s.UntilStatusAsync(s[1], "check the managers node3");
+        await s.RepairAsync(s[3], "join");
+        await s.ConvergeAsync();
+    }
 }
