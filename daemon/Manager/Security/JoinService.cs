@@ -30,10 +30,10 @@ public sealed partial class JoinService(
             throw Refused(request, from, verdict.Problem);
         var previousId = await PreviousIdAsync(request, cancel);
         var member = registry.Current.Nodes.GetValueOrDefault(previousId ?? "") is { Unadmitted: false } known ? known : null;
-        // A manager only gets a new certificate, without which its store cannot be compared with this one.
-        if (member?.Role != NodeRole.Manager)
+        // A member only gets a new certificate, without which its data cannot be compared with the registry.
+        if (member is null)
             AgentGeneration.CheckConfigurationChange(registry);
-        else if (role != NodeRole.Manager)
+        if (member?.Role == NodeRole.Manager && role != NodeRole.Manager)
             throw Refuse.Invalid("token-invalid", "token", null, $"node '{member.Name}' is a manager, but this is a worker token",
                 "use the token from 'overlaynet token show manager'");
         if (member is null && request.Witness)
