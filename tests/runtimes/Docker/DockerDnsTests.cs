@@ -444,6 +444,8 @@ public abstract class DockerDnsScenarios : IDisposable
         GC.SuppressFinalize(this);
         if (_host.TryRun("ps", "-aq").Lines is { Count: > 0 } containers)
             _host.TryRun(["rm", "-f", .. containers]);
+        // It may have lost its last backend, which 'doctor' would report in a later test.
+        _cluster.Manager.TryCli("service", "rm", "--force", "--network", _network, "api");
         _upstream.Dispose();
     }
 

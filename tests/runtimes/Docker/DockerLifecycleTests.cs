@@ -15,8 +15,14 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster) : IDisposa
         ["--health-cmd", "test -e /ready", "--health-interval", "1s", "--health-retries", "1", "--label", Disposable];
     private readonly DockerHost _host = cluster.Hosts[1];
 
-    /// <summary>Each health check of a container that is left running would start three programs a second.</summary>
-    public void Dispose() => _host.TryRun(["rm", "--force", .. _host.Run("ps", "--quiet", "--filter", $"label={Disposable}").Lines]);
+    public void Dispose()
+    {
+        GC.SuppressFinalize(this);
+        // Each health check of a container that is left running would start three programs a second.
+        _host.TryRun(["rm", "--force", .. _host.Run("ps", "--quiet", "--filter", $"label={Disposable}").Lines]);
+        // 'doctor' in a later test would report those that have lost their last backend.
+        cluster.Manager.TryCli(["service", "rm", "--force", .. cluster.Manager.Cli("service", "ls", "--quiet").Lines]);
+    }
 
     [Fact]
     public void A_container_gets_traffic_only_while_it_is_healthy_and_neither_paused_nor_stopping()
