@@ -14,6 +14,9 @@ public readonly record struct FlowTuple(IPAddress Source, IPAddress Destination,
     public byte IcmpType { get; init; }
     public byte IcmpCode { get; init; }
 
+    /// <summary>The conntrack zone that only this direction is in; 0: none.</summary>
+    public ushort Zone { get; init; }
+
     internal bool IsIPv6 => Source.AddressFamily == System.Net.Sockets.AddressFamily.InterNetworkV6;
 
     public bool IsIcmp => Protocol is Icmp or Icmp6;
@@ -65,7 +68,7 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
 
     // Below this, reading all entries is cheaper than the four walks of the kernel's table that filtering takes.
     private const uint MinFilteredEntries = 2048;
-    private const ushort TupleIp = 1, TupleProtocol = 2;
+    private const ushort TupleIp = 1, TupleProtocol = 2, TupleZone = 3;
     private const ushort SourceIPv4 = 1, DestinationIPv4 = 2, SourceIPv6 = 3, DestinationIPv6 = 4;
     private const ushort ProtocolNumber = 1, PortSource = 2, PortDestination = 3, IcmpId = 4, IcmpType = 5, IcmpCode = 6,
         Icmp6Id = 7, Icmp6Type = 8, Icmp6Code = 9;
@@ -105,6 +108,21 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
         foreach (var connection in connections)
             WriteEstablished(ref pending, connection);
         SendAll(ref pending, "add conntrack entries", Libc.EEXIST);
+    }
+
+    /// <summary>Lets TCP segments outside the window belong to these flows, as nf_conntrack_tcp_be_liberal does for all.</summary>
+    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    public void AcceptAnyWindow(IReadOnlyCollection<TrackedFlow> flows)
+    {
+        if (flows.Count == 0)
+            return;
+        var pending = new NetlinkMessageWriter([]);
+        foreach (var flow in flows)
+        {
+            WriteRequest(ref pending, NewFlow, flow.Original);
+            WriteAnyWindow(ref pending, state: null);
+        }
+        SendAll(ref pending, "change conntrack entries", Libc.ENOENT);
     }
 
     /// <summary>Forgets a flow: its next packet begins a new one. A flow that is gone already is fine.</summary>
@@ -249,10 +267,18 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
         WriteTuple(ref writer, TupleReply, new(flow.Destination, flow.Source, flow.Protocol, flow.DestinationPort, flow.SourcePort));
         writer.U32BigEndian(Status, EstablishedStatus);
         writer.U32BigEndian(Timeout, EstablishedSeconds);
+        // Only the handshake shows the window scale.
+        WriteAnyWindow(ref writer, TcpEstablished);
+    }
+
+    /// <param name="state">Null: it stays.</param>
+    private static void WriteAnyWindow(ref NetlinkMessageWriter writer, byte? state)
+    {
         var info = writer.BeginNest(ProtocolInfo);
         var tcp = writer.BeginNest(InfoTcp);
-        writer.U8(InfoTcpState, TcpEstablished);
-        // Flags and mask. Only the handshake shows the window scale.
+        if (state is { } value)
+            writer.U8(InfoTcpState, value);
+        // Flags and mask.
         writer.Attribute(InfoTcpFlagsOriginal, [TcpAnyWindow, TcpAnyWindow]);
         writer.Attribute(InfoTcpFlagsReply, [TcpAnyWindow, TcpAnyWindow]);
         writer.EndNest(tcp);
@@ -288,6 +314,8 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
             writer.U16BigEndian(PortDestination, flow.DestinationPort);
         }
         writer.EndNest(protocol);
+        if (flow.Zone != 0)
+            writer.U16BigEndian(TupleZone, flow.Zone);
         writer.EndNest(tuple);
     }
 
@@ -295,9 +323,11 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
     {
         IPAddress source = IPAddress.Any, destination = IPAddress.Any;
         byte protocol = 0, icmpType = 0, icmpCode = 0;
-        ushort sourcePort = 0, destinationPort = 0;
+        ushort sourcePort = 0, destinationPort = 0, zone = 0;
         foreach (var part in attributes)
         {
+            if (part.Type == TupleZone)
+                zone = part.U16BigEndian;
             if (part.Type is not (TupleIp or TupleProtocol))
                 continue;
             foreach (var field in part.Nested)
@@ -328,7 +358,7 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
                 }
             }
         }
-        return new FlowTuple(source, destination, protocol, sourcePort, destinationPort) { IcmpType = icmpType, IcmpCode = icmpCode };
+        return new(source, destination, protocol, sourcePort, destinationPort) { IcmpType = icmpType, IcmpCode = icmpCode, Zone = zone };
     }
 
     private static byte FirstOctet(NetlinkAttributes attributes, ushort type)

@@ -26,7 +26,7 @@ namespace OverlayNet.Vip.Fence;
 ///         if skb.priority is ours, or the process that built the gate still runs: goto check
 ///         deadline = never; pass    # an earlier release or keepalived took over, and cannot open this gate
 ///     if source is a VIP:
-///         drop if it is a TCP reset that this host made, from a service port
+///         drop if it is a TCP reset that this host's kernel made, from a service port
 ///         on another link, pass if it came in by the VIP's interface or skb.tc_index == ARRIVED
 ///         goto check
 ///     pass
@@ -213,6 +213,8 @@ internal static class BpfGateProgram
             Code.Mark(start);
             Code.Load(BpfSize.Word, R7, R6, SkbIngressLink);
             Code.JumpIf(BpfCondition.NotEqual, R7, 0, otherwise);
+            Code.Load(BpfSize.Word, R7, R6, SkbPriority);
+            Code.JumpIf(BpfCondition.Equal, R7, VrrpSocket.PacketPriority, otherwise);
             Fetch(tcp, TcpFlags + 1, otherwise);
             Code.Load(BpfSize.Byte, R7, Frame, Buffer + TcpFlags);
             Code.Alu(BpfArithmetic.And, R7, TcpReset);

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
@@ -284,6 +285,8 @@ public sealed partial class VrrpRunner : IDisposable
     {
         _stoppingRequested |= input is VrrpInput.Shutdown;
         (var routers, var outputs) = VrrpSyncGroup.Step(_routers, member, BootClock.Now, input);
+        // Without its lease a node must not speak for the addresses, even if its gate has not closed yet.
+        using var resets = input is VrrpInput.Revoke { Graceful: false } ? null : BeginResets(routers);
         _routers = routers;
         foreach (var (who, output) in outputs)
         {
@@ -298,6 +301,28 @@ public sealed partial class VrrpRunner : IDisposable
             }
 
             _observer?.Invoke(who, output);
+        }
+        if (_companion?.MayAnnounce != false && resets?.ResetClients() is > 0 and var count)
+            Log.Reset(_logger, _config[member].Config.VirtualRouterId, count);
+    }
+
+    /// <returns>Null: no address leaves with this step, or none may be used any more.</returns>
+    private ConnectionResets? BeginResets(ImmutableArray<VrrpRouter> next)
+    {
+        var leaving = _routers.Where((router, i) => router.State == VrrpState.Active && next[i].State != VrrpState.Active)
+            .SelectMany(router => router.Config.Owned, (_, owned) => owned.Address).ToList();
+        if (leaving.Count == 0 || _companion?.MayAnnounce == false)
+            return null;
+        try
+        {
+            var resets = new ConnectionResets(leaving);
+            resets.ResetServers();
+            return resets;
+        }
+        catch (SocketException e)
+        {
+            Log.Refused(_logger, _config[0].Config.VirtualRouterId, $"reset the connections: {e.Message}");
+            return null;
         }
     }
 
@@ -363,6 +388,9 @@ public sealed partial class VrrpRunner : IDisposable
 
         [LoggerMessage(6, LogLevel.Warning, "VRID {Vrid}: a kernel operation for the virtual router failed: {Error}")]
         public static partial void Refused(ILogger logger, byte vrid, string error);
+
+        [LoggerMessage(7, LogLevel.Information, "VRID {Vrid}: reset {Count} TCP connections, because the addresses have left this node")]
+        public static partial void Reset(ILogger logger, byte vrid, int count);
 
         [LoggerMessage(5, LogLevel.Error, "VRID {Vrid}: the virtual router stopped after an unexpected error")]
         public static partial void Failed(ILogger logger, Exception exception, byte vrid);

@@ -10,7 +10,7 @@ namespace OverlayNet.Vip.Vrrp;
 /// </summary>
 public sealed class VrrpSocket : IDisposable
 {
-    /// <summary>TC_PRIO_CONTROL (linux/pkt_sched.h). By it the BPF gate knows the advertisements of a daemon that maintains it.</summary>
+    /// <summary>TC_PRIO_CONTROL (linux/pkt_sched.h). By it the BPF gate knows the advertisements and resets of the daemon.</summary>
     internal const int PacketPriority = 7;
 
     internal const int TrafficClassNetworkControl = 0xc0;
