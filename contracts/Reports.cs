@@ -132,6 +132,9 @@ public sealed record ServiceStatus
 
     /// <summary>Why this balancer was chosen.</summary>
     public string Why { get; set; } = "";
+
+    /// <summary>See <see cref="EffectiveSchedulers.Describe"/>; null: the service's own scheduler is in effect everywhere.</summary>
+    public string? Schedulers { get; init; }
     public int Healthy { get; init; }
     public int Failing { get; init; }
     public int Total { get; init; }

@@ -140,6 +140,10 @@ public sealed record Service
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool PreferLocal { get; init; }
 
+    /// <summary>Backends on all nodes see the address of a client of its published ports and floating VIP ports.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool KeepClientAddress { get; init; }
+
     /// <summary>With fewer backends, the service is degraded; 0: any number will do.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int Replicas { get; init; }
@@ -206,6 +210,7 @@ public abstract record ServiceSpec
     public PublishPolicy? PublishPolicy { get; set; }
     public List<string>? AllowFrom { get; set; }
     public bool? PreferLocal { get; set; }
+    public bool? KeepClientAddress { get; set; }
     public int? Replicas { get; set; }
     public List<string>? Nodes { get; set; }
     public bool? ServeStarting { get; set; }

@@ -66,6 +66,10 @@ public sealed record TraceProbe
 
     /// <summary>The backend it was sent to; null: it was not seen behind the balancer.</summary>
     public string? Backend { get; init; }
+
+    /// <summary>Behind a published port or a floating VIP: the source address that the backend saw; null: no node reported it.</summary>
+    public IPAddress? SourceAtBackend { get; init; }
+
     /// <summary>Rules of other programs that redirected it, although it was answered.</summary>
     public IReadOnlyList<string>? Redirects { get; init; }
 

@@ -22,6 +22,8 @@ internal static class NetworkFirewall
         report.Ensure(network.Name, kernel, Guard(config, network)
             .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter),
             [
+                // Most packets. No rule below is about them.
+                Rule("established, and stays in the network", e => e.IsEstablished().MatchOutputInterface(Uplink, inverted: true).Accept()),
                 .. network.Internal
                     ? new[] { Rule("an internal network only replies", e => e.MatchOutputInterface(Uplink).NotEstablished().Drop()) }
                     : [],

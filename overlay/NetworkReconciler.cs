@@ -77,6 +77,8 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
             report.Try(network.Name, "set the anti-spoofing address filter", () => nft.Use(netns,
                 kernel => AddressFilter.Apply(report, config, network, links.Dump().Select(link => link.Name).ToHashSet(), kernel)));
         }
+        if (!linksOnly && config.HasReturnPath)
+            report.Try(network.Name, "set the return path", () => nft.Use(netns, kernel => ReturnPath.Apply(report, network, kernel)));
         // Before the link to the host, so that nothing leaves unfiltered.
         if (!linksOnly)
             report.Try(network.Name, "set the packet filter", () => NetworkFirewall.Apply(report, config, network, netns));
@@ -262,8 +264,14 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
         report.Send(network.Name, socket, addresses.Difference(new RouteAddresses(socket).Dump(), ours));
         var present = new RouteRoutes(socket).Dump();
         report.Send(network.Name, socket, RouteTable.Difference(routes, present, ours));
-        if (ingress is not null)
-            report.Send(network.Name, socket, IngressRoutes.Difference(network, ingress.Index, present, new RouteRules(socket).Dump()));
+        if (ingress is null)
+            return;
+        var rules = new RouteRules(socket).Dump();
+        report.Send(network.Name, socket,
+        [
+            .. IngressRoutes.Difference(network, ingress.Index, present, rules),
+            .. ReturnPath.Difference(network.Ingress!, ingress.Index, present, rules, new RouteNeighbours(socket).Dump(ingress.Index)),
+        ]);
     }
 
     private void EnsureTables(NetlinkSocket socket, int bridge, ForwardingTables tables)

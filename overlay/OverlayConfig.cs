@@ -44,6 +44,9 @@ public sealed record OverlayConfig
     /// <summary>False: the kernel has no netdev family of nftables, so containers can use each other's addresses.</summary>
     public bool FiltersAddresses { get; init; } = true;
 
+    /// <summary>False: the kernel cannot have the <see cref="ReturnPath"/>.</summary>
+    public bool HasReturnPath { get; init; } = true;
+
     /// <summary>False: IPv6 is disabled on the host's interfaces, and stays inside the networks.</summary>
     public bool HostUsesIPv6 { get; init; } = true;
 }

@@ -53,6 +53,9 @@ public sealed record VipNetwork
     /// published.</summary>
     public string Uplink { get; init; } = "up0";
 
+    /// <summary>Interface inside the network's namespace by which nodes pass outside clients to each other.</summary>
+    public string IngressLink { get; init; } = "pub0";
+
     /// <summary>Set in the ingress balancer's view of the network: its services are for traffic that comes in by the uplink.</summary>
     internal Entrance? Entrance { get; init; }
 
@@ -141,6 +144,12 @@ public sealed record VipService
     /// <summary>Backends on this node are preferred, and must see the address of a published port's client.</summary>
     public bool PrefersLocal { get; init; }
 
+    /// <summary>Its floating VIP ports use the backends on other nodes only while this node has none.</summary>
+    public bool PublishesLocally { get; init; }
+
+    /// <summary>It has outside clients, whose addresses its backends on other nodes see too.</summary>
+    public bool KeepsClientAddress { get; init; }
+
     /// <summary>For the nft writer: <see cref="Balancers.Nft.ServiceClass.OwnTurns"/>.</summary>
     internal ushort OwnTurns { get; init; }
 
@@ -216,6 +225,9 @@ public sealed record RealServer
 
     /// <summary>The endpoint lives on this node.</summary>
     public bool Local { get; init; }
+
+    /// <summary>Its node returns replies for an outside client to the node that the client entered by.</summary>
+    public bool HasReturnPath { get; init; }
 
     /// <summary>A machine outside the overlay: it is reached by the network's way out, and sees the address of the node that
     /// sends.</summary>

@@ -123,6 +123,7 @@ public static class DoctorChecks
     public static readonly DoctorCheck RegistryLag = Error("registry.lag");
     public static readonly DoctorCheck RegistryMajority = Error("registry.majority");
     public static readonly DoctorCheck ServiceBackend = Warning("service.backend");
+    public static readonly DoctorCheck ServiceClientAddress = Warning("service.client-address");
     public static readonly DoctorCheck ServiceDown = Error("service.down");
     public static readonly DoctorCheck ServicePath = Warning("service.path");
     public static readonly DoctorCheck ServicePlacement = Error("service.placement");

@@ -81,9 +81,13 @@ public static class ServiceOptions
             .Stored((Service service) => service.PublishMode, (service, mode) =>
                 service with { PublishMode = mode, Ports = [.. service.Ports.Select(port => port with { Mode = mode })] }),
         SpecOption.Of<PublishPolicy>("--publish-policy", nameof(ServiceSpec.PublishPolicy),
-            "Whether a published port forwards to backends on all nodes (cluster) or only on the receiving node (local, which preserves " +
-            "the client address).")
+            "Whether a published port forwards to backends on all nodes (cluster) or only on the receiving node (local). With local, a " +
+            "floating VIP's ports use other nodes only while the holder has no backend.")
             .Stored((Service service) => service.PublishPolicy, (service, value) => service with { PublishPolicy = value }),
+        new SpecOption("--keep-client-address", nameof(ServiceSpec.KeepClientAddress), Switch,
+            "Let containers on all nodes see the address of a client of the service's published ports and floating VIP ports; " +
+            "--keep-client-address=false turns this off.")
+            .Stored((Service service) => service.KeepClientAddress, (service, value) => service with { KeepClientAddress = value }),
         new SpecOption("--allow-from", nameof(ServiceSpec.AllowFrom), List,
             "Accept only clients from this address or subnet on the service's published ports and floating VIP ports.")
         { Key = "allow-from", ValueName = "CIDR", Default = "all clients" }

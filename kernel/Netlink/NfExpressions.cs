@@ -90,11 +90,14 @@ public sealed class NfExpressions
         return End(ref w);
     }
 
-    public NfExpressions CtSet(NfCt key, int register)
+    /// <param name="reply">The one direction that a zone applies to; null: both.</param>
+    public NfExpressions CtSet(NfCt key, int register, bool? reply = null)
     {
         var w = Begin("ct", stackalloc byte[64]);
         w.U32BigEndian(2, (uint)key);
         w.U32BigEndian(4, Register(register));
+        if (reply is { } direction)
+            w.U8(3, direction ? (byte)1 : (byte)0);
         return End(ref w);
     }
 
@@ -243,13 +246,17 @@ public sealed class NfExpressions
     }
 
     /// <param name="size">Octets of each number: 2, 4 or 8.</param>
-    public NfExpressions HostToNetwork(int source, int register, int length, int size)
+    public NfExpressions HostToNetwork(int source, int register, int length, int size) => ByteOrder(1, source, register, length, size);
+
+    /// <inheritdoc cref="HostToNetwork"/>
+    public NfExpressions NetworkToHost(int source, int register, int length, int size) => ByteOrder(0, source, register, length, size);
+
+    private NfExpressions ByteOrder(uint operation, int source, int register, int length, int size)
     {
-        const uint hostToNetwork = 1;
         var w = Begin("byteorder", stackalloc byte[96]);
         w.U32BigEndian(1, Register(source));
         w.U32BigEndian(2, Register(register));
-        w.U32BigEndian(3, hostToNetwork);
+        w.U32BigEndian(3, operation);
         w.U32BigEndian(4, (uint)length);
         w.U32BigEndian(5, (uint)size);
         return End(ref w);

@@ -160,6 +160,7 @@ public enum NfCt : uint
     Status = 2,
     Mark = 3,
     Protocol = 10,
+    DestinationPort = 12,
     Zone = 17,
     SourceIPv4 = 19,
     DestinationIPv4 = 20,

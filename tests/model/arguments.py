@@ -8,7 +8,8 @@ import tempfile
 import textwrap
 from pathlib import Path
 
-from .catalog import CHECKS, FLOATING, LIFECYCLE, NEED_DOCKER, NEED_IPVS, NEED_THREE_MANAGERS, OFF_BY_PROFILE, OPERATIONS, PARTITIONS
+from .catalog import (
+    CHECKS, FLOATING, LIFECYCLE, NEED_DOCKER, NEED_IPVS, NEED_THREE_MANAGERS, NEW_OPTIONS, OFF_BY_PROFILE, OPERATIONS, PARTITIONS)
 from .cluster import TREE
 from .generator import runnable
 from .sequence import Recording
@@ -114,7 +115,7 @@ def _select(options):
         raise ValueError(f'"{min(both)}" is both enabled and disabled')
     recording = options.recording
     options.profiles = list(dict.fromkeys([*(recording.profiles if recording else []), *options.profile]))
-    enabled = {*OPERATIONS, *recording.checks} if recording else known - NEED_IPVS - PARTITIONS
+    enabled = {*OPERATIONS, *recording.checks} if recording else known - NEED_IPVS - PARTITIONS - NEW_OPTIONS
     if options.floating_vips and recording:
         raise ValueError('--floating-vips has no effect on recorded steps')
     if not options.floating_vips and not recording:

@@ -58,6 +58,7 @@ OPERATIONS = {
     'docker-reload-signal': Entry(4, docker.Signal('HUP')),
     'docker-network-prune': Entry(3, docker.Prune()),
     'service-balancer-ipvs': Entry(25, services.Setting('balancer', ('ipvs',))),
+    'service-client-address': Entry(25, services.ClientAddress()),
     'floating-create': Entry(8, floating_vips.Create('fenced')),
     'floating-create-plain': Entry(16, floating_vips.Create('vrrp')),
     'floating-remove': Entry(4, floating_vips.Remove()),
@@ -116,6 +117,9 @@ FLOATING = {name for name in OPERATIONS if name.startswith('floating-')}
 
 # They are on only with --enable, because each takes 20 s.
 PARTITIONS = {'partition', 'partition-without-quorum'}
+
+# It is on only with --enable, because earlier releases lack the option.
+NEW_OPTIONS = {'service-client-address'}
 
 # They are on only with --enable, on a kernel that has IPVS.
 NEED_IPVS = {'service-balancer-ipvs'}

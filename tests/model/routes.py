@@ -2,7 +2,8 @@
 from dataclasses import dataclass, field, replace
 
 from .state import (
-    OUTSIDE, OUTSIDE_ADDRESSES, PROTOCOLS, PUBLISHED_PORTS, TARGET_PORTS, Endpoint, Service, node_address, node_namespace)
+    OUTSIDE, OUTSIDE_ADDRESSES, OUTSIDE_SOURCES, PROTOCOLS, PUBLISHED_PORTS, TARGET_PORTS, Endpoint, Service, node_address,
+    node_namespace)
 
 
 @dataclass
@@ -26,6 +27,8 @@ class Route:
     source: str | None = None
     # The client's endpoint that has the default route, if the traffic follows it. Its connections end with that endpoint.
     uplink: Endpoint | None = None
+    # Behind a published port: the prefix in which each container must see the source of a new connection.
+    seen_as: dict[str, str] = field(default_factory=dict)
 
     @property
     def key(self):
@@ -100,13 +103,25 @@ def _published_port(model, node, service, port):
     entrances = [(OUTSIDE, None, node_address(node, family), family) for family in service.network.families]
     entrances.append((node_namespace(node), node, '127.0.0.1', 4))
     entrances += [(c.namespace, c.node, node_address(node), 4) for c in model.containers.values() if model.has_egress(c)]
+    if service.keeps_client_address:
+        entrances += [(node_namespace(other), other, node_address(node), 4) for other in model.nodes if other != node]
     for client, client_node, address, family in entrances:
         # The node's own clients are masqueraded, so any backend can answer them.
         if port.protocol == 'udp' and client_node != node and any(
                 e.container.node == node and _must_choose_udp_source(model, e, family) for e in model.members(service)):
             continue
         pool = _pool(model, service, family, None if service.publish == 'ingress' else node)
-        yield Route('published port', client, address, port.published, port.protocol, port.target, *pool, service, node)
+        source = None if client_node == node else OUTSIDE_SOURCES[family] if client == OUTSIDE else node_address(client_node)
+        yield Route('published port', client, address, port.published, port.protocol, port.target, *pool, service, node,
+                    seen_as=dict(_sources_seen(model, service, node, port.protocol, family, source)))
+
+
+def _sources_seen(model, service, entry, protocol, family, source):
+    """`source` is None for the entry node's own clients, which are always masqueraded."""
+    for backend in model.members(service):
+        is_misrouted = protocol == 'udp' and model.uplinks(backend.container, family)[:1] != [backend]
+        is_kept = source and not is_misrouted and (service.keeps_client_address or backend.container.node == entry)
+        yield backend.container.namespace, source if is_kept else service.network.prefix(family)
 
 
 def floating_routes(model):

@@ -26,6 +26,8 @@ EXTERNAL_BACKENDS = ('198.51.100.11', '198.51.100.12')
 # The layout of tools/lib/cluster.sh.
 OUTSIDE = 'out'
 OUTSIDE_ADDRESSES = {4: '198.51.100.1', 6: '2001:db8:51::1'}
+# Its source towards the nodes.
+OUTSIDE_SOURCES = {4: '192.0.2.254', 6: '2001:db8:2::fe'}
 
 
 def node_address(node, family=4):
@@ -60,6 +62,9 @@ class Network:
     def address(self, host, family=4):
         return f'10.77.{self.subnet}.{host}' if family == 4 else f'fd00:77:{self.subnet}::{host or ""}'
 
+    def prefix(self, family=4):
+        return f'{self.address(0, family)}/{24 if family == 4 else 64}'
+
     def gateway(self, family=4):
         return self.address(1, family)
 
@@ -76,6 +81,7 @@ class Service:
     scheduler: str = 'wrr'
     affinity: int = 0
     publish: str = 'ingress'
+    keeps_client_address: bool = False
     external: dict[str, int] = field(default_factory=dict)
     addresses: dict[int, str] = field(default_factory=dict)
 

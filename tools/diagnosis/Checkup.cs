@@ -33,6 +33,7 @@ internal static class Checkup
             NeedsDataPlane = true,
             FirewallProbes = input => PublishedChecks.Run(input).Select(port => port.Found),
         },
+        new("services", ClientAddressChecks.Run, isSure: true) { NeedsDataPlane = true },
         new("daemon", DaemonChecks.Run),
         new("nodes", NodeChecks.Run, isSure: true),
         new("state", StateChecks.Run),

@@ -21,7 +21,7 @@ internal sealed class TraceProbing(NodeView node, Investigator investigator, str
 
     /// <exception cref="CommandFailure">There is a request, but no port to send it to.</exception>
     public (TraceProbe? Probe, List<TraceHop> Faults) Run(Endpoint from, NetworkNamespace client, TraceDestination destination,
-        ProbePacket probe, IReadOnlyList<CapturePoint> points)
+        ProbePacket probe, IReadOnlyList<CapturePoint> points, PublishedTarget? published)
     {
         if (send is not null && probe.Protocol == ProbeProtocol.Icmp)
             throw new CommandFailure(ExitCodes.BadInput, $"--send '{send}': the destination has no port", "give it as NAME:PORT");
@@ -32,13 +32,15 @@ internal sealed class TraceProbing(NodeView node, Investigator investigator, str
         var known = destination is { Service: null, Backends: [var only] } ? only : null;
         TraceProbe fired = null!;
         // A failed service probe is followed to the backend's node below, when the backend is known.
-        var verdict = investigator.Follow("trace", probe, ProbePath.InNetwork(from, known?.Endpoint),
+        var verdict = investigator.Follow("trace", probe, published?.PathFrom(from) ?? ProbePath.InNetwork(from, known?.Endpoint),
             (_, marked) => OutcomeOf((fired = shot.Fire(client, marked, names)).Outcome));
         if (fired is null)
             throw new IOException($"the namespace {from.Netns} no longer exists");
         fired = fired with { Redirects = verdict.Redirects.Count > 0 ? verdict.Redirects : null };
+        if (published?.Arrival(verdict.Legs, from) is var (reached, source))
+            fired = fired with { Backend = reached, SourceAtBackend = source };
 
-        var chosen = destination.Service is null ? null : destination.Backends.FirstOrDefault(backend => backend.Name == fired.Backend);
+        var chosen = destination.Service is null ? null : destination.Backends.FirstOrDefault(one => one.Name == fired.Backend);
         var faults = SourcePorts.Exhausted(node, from, probe)?.Finding is { } exhausted
             ? [TraceWalk.Fault("socket", from.Name, exhausted.Message, exhausted.Evidence, exhausted.Remedy!)]
             : probe.Protocol != ProbeProtocol.Tcp ? []

@@ -200,9 +200,10 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
                 hops.Add(TraceWalk.Balancer(destination, reading, path));
             }
         }
-        hops.Insert(0, TraceWalk.Target(destination, givenPort));
         hops.AddRange(TraceWalk.Reachability(destination, node.Reachability));
         var probe = new ProbePacket(port == 0 ? ProbeProtocol.Icmp : udp ? ProbeProtocol.Udp : ProbeProtocol.Tcp, source, address, port);
+        var published = destination is { Service: null, Backends: [] } ? PublishedTarget.Of(node.Snapshot, probe) : null;
+        hops.Insert(0, published?.Hop(port) ?? TraceWalk.Target(destination, givenPort));
         var flow = new FlowTuple(NamespaceSocket.AnyLike(address), address, ProbePatterns.NumberOf(probe), 0, (ushort)port);
         var route = new RouteEvidence(ProbeNamespace.Of(node, new(EndpointId: endpoint.Id))!, client, inside).Lookup(flow);
         // Programs do not bind their sockets, so they use the address of the interface that the route chooses.
@@ -213,7 +214,7 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
         var egress = EgressProbes(destination, probe);
         if (egress.Count > 0)
             points.AddRange(EgressPoints(network, host, probe));
-        var (fired, faults) = probing?.Run(endpoint, client, destination, probe, points) ?? (null, []);
+        var (fired, faults) = probing?.Run(endpoint, client, destination, probe, points, published) ?? (null, []);
         if (fired?.Outcome == "answered" && (destination.Service is not null || !Has(network, new TraceTarget("", address, 0)))
             && probing!.EgressMtu(endpoint, network, client, host, egress) is { } blackHole)
             faults.Add(blackHole);

@@ -127,11 +127,12 @@ internal sealed class FlowRules(VipNetwork initial)
             : !Network.Tasks.Any(task => task.Has(server)));
 
     /// <summary>
-    /// Whether a backend can answer an outside client that is not masqueraded. It cannot from another node, or from a published UDP port
-    /// if its default route is on another network; the view's task then lacks the address.
+    /// Whether a backend can answer an outside client that is not masqueraded. On another node it needs the return path. On this one, it
+    /// cannot from a published UDP port if its default route is on another network; the view's task then lacks the address.
     /// </summary>
-    private bool AnswersDirectly(RealServer server, IPAddress address) => server.Local && (Network.Entrance?.Protocol != VipPort.Udp
-        || (_answersDirectly ??= [.. Network.Tasks.SelectMany(AddressesOf)]).Contains(address));
+    private bool AnswersDirectly(RealServer server, IPAddress address) => server.Local
+        ? Network.Entrance?.Protocol != VipPort.Udp || (_answersDirectly ??= [.. Network.Tasks.SelectMany(AddressesOf)]).Contains(address)
+        : server.HasReturnPath && Network.Entrance?.Protocol is not null;
 
     /// <summary>Whether a container that stays has lost an address in the view, so that its clients are now masqueraded.</summary>
     private bool MasqueradesMore(VipNetwork next) => Network.Tasks.Join(next.Tasks, task => task.EndpointId, task => task.EndpointId,
@@ -198,7 +199,7 @@ internal sealed class FlowRules(VipNetwork initial)
                 _deadlines.TryAdd((vip, servers.Key), now + drain);
             isStale |= servers.Any(server => server.KeepsDatagrams(vip.AddressFamily) && !successors.Any(
                 successor => successor.KeepsDatagrams(vip.AddressFamily)
-                    && (successor.Port, successor.Local) == (server.Port, server.Local)));
+                    && (successor.Port, successor.Local, successor.HasReturnPath) == (server.Port, server.Local, server.HasReturnPath)));
         }
         return isStale ? FlowScope.Containers : FlowScope.None;
     }

@@ -43,9 +43,24 @@ internal static class DefaultRoutes
         [
             .. network.Tasks.Select(task => !backends.Contains(task.EndpointId) ? task : task with
             {
-                Address4 = network.Subnet4 is { } subnet4 && IsThrough(task, subnet4) == false ? null : task.Address4,
-                Address6 = network.Subnet6 is { } subnet6 && IsThrough(task, subnet6) == false ? null : task.Address6,
+                Address4 = IsElsewhere(task, network.Subnet4) ? null : task.Address4,
+                Address6 = IsElsewhere(task, network.Subnet6) ? null : task.Address6,
             }),
         ];
     }
+
+    /// <summary>The addresses of the backends that would misroute their UDP replies to a client that another node passes on.</summary>
+    internal static IEnumerable<IPAddress> Misrouted(VipNetwork network)
+    {
+        var backends = network.Services.Where(service => service.KeepsClientAddress).SelectMany(service => service.RealServers)
+            .Select(server => server.EndpointId).ToHashSet();
+        return
+            from task in network.Tasks
+            where backends.Contains(task.EndpointId)
+            from family in new[] { (Address: task.Address4, Subnet: network.Subnet4), (Address: task.Address6, Subnet: network.Subnet6) }
+            where family.Address is not null && IsElsewhere(task, family.Subnet)
+            select family.Address!;
+    }
+
+    private static bool IsElsewhere(VipTask task, IPNetwork? subnet) => subnet is { } prefix && IsThrough(task, prefix) == false;
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using OverlayNet.Vip.Balancers;
 
 namespace OverlayNet.Vip.Ingress;
@@ -11,6 +12,7 @@ namespace OverlayNet.Vip.Ingress;
 internal static class IngressViews
 {
     private static readonly byte[] Protocols = [VipPort.Tcp, VipPort.Udp];
+    private static readonly AddressFamily[] Families = [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6];
 
     /// <summary>The views of single ports are always there, so that they remove the tables of ports that have gone.</summary>
     /// <param name="uplink">The addresses at the network's end of the uplink.</param>
@@ -61,13 +63,27 @@ internal static class IngressViews
             Scheduler = service.AffinitySeconds > 0 ? "mh" : service.Scheduler,
             OwnTurns = inside,
             DrainSeconds = service.DrainSeconds,
-            // The others stay listed for the connections that they have from before the policy changed. One that drains keeps its
-            // deadline, but loses its UDP flows at once, as a failed one does.
-            RealServers = publication.UsesOnlyLocalBackends
-                ? [.. service.RealServers.Select(server => server.Local ? server
-                    : server.IsLeaving ? server with { Failed = true }
-                    : server with { Weight = 0, Standby = true })]
+            RealServers = publication.PrefersLocalBackends ? LocalFirst(service.RealServers)
+                : publication.UsesOnlyLocalBackends ? [.. service.RealServers.Select(server => server.Local ? server : Unused(server))]
                 : service.RealServers,
         };
     }
+
+    /// <summary>The backends on other nodes serve only an address family that the local ones do not.</summary>
+    private static IReadOnlyList<RealServer> LocalFirst(IReadOnlyList<RealServer> servers)
+    {
+        var served = Array.FindAll(Families, family => servers.Any(server => server.Local && Serves(server, family)));
+        return served.Length == 0 ? servers : [.. servers.Select(server => server.Local ? server
+            : Families.Except(served).Any(family => Serves(server, family)) ? server with { Skips = served[0] }
+            : Unused(server))];
+
+        static bool Serves(RealServer server, AddressFamily family) => server.AddressIn(family) is not null && server.WeightIn(family) > 0;
+    }
+
+    /// <summary>
+    /// It stays listed for the connections that it has from before. One that drains keeps its deadline, but loses its UDP flows at once,
+    /// as a failed one does.
+    /// </summary>
+    private static RealServer Unused(RealServer server) =>
+        server.IsLeaving ? server with { Failed = true } : server with { Weight = 0, Standby = true };
 }

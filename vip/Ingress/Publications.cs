@@ -9,6 +9,8 @@ internal sealed record Publication(VipService Service, VipPort Port, bool IsFloa
     internal ushort Inside { get; init; }
 
     internal bool UsesOnlyLocalBackends => Port.PublishHostOnly || Port.PublishLocalOnly;
+
+    internal bool PrefersLocalBackends => IsFloating && Service.PublishesLocally;
 }
 
 /// <summary>Lists what a network publishes on this node, and gives each port its number on the uplink. Pure.</summary>
@@ -20,8 +22,8 @@ internal static class Publications
     internal static List<Publication> Of(VipNetwork network)
     {
         var groups = network.Services.SelectMany(Of).OrderBy(one => one.IsFloating).ThenBy(one => one.Port.On is not null)
-            .GroupBy(one =>
-                (one.Service.Id, one.Port.Protocol, one.Port.Published, one.Port.Target, one.Port.Count, one.UsesOnlyLocalBackends))
+            .GroupBy(one => (one.Service.Id, one.Port.Protocol, one.Port.Published, one.Port.Target, one.Port.Count,
+                one.UsesOnlyLocalBackends, one.PrefersLocalBackends))
             .ToList();
         return groups.Count == 0 ? [] : [.. groups.Zip(UplinkPorts.Assign(groups.ConvertAll(same => same.First().Port)))
             .SelectMany(same => same.First, (same, one) => one with { Inside = same.Second })];

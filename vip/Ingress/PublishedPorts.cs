@@ -23,6 +23,9 @@ public sealed class PublishedPorts(IngressHost host, HeldAddresses held, TimePro
     // By VNI, as of the last application: networks that have not changed are not planned or read again.
     private Dictionary<int, Plan> _plans = [];
 
+    // By VNI: what the kernel is known to have; null: no table.
+    private readonly Dictionary<int, ClientAddressTable?> _clientAddresses = [];
+
     /// <summary>Makes the kernel publish exactly this; adopts what is there.</summary>
     public BalancerReport Apply(VipConfig config) => NetworkNamespace.RunOnThread(() => Run(config, write: true));
 
@@ -62,6 +65,9 @@ public sealed class PublishedPorts(IngressHost host, HeldAddresses held, TimePro
         var changed = plans.Where(plan => !config.Settled.Contains(plan.Key)).SelectMany(plan => plan.Value.Tables);
         if (write)
             OnHost(() => _host.Suspend(changed), errors);
+        // Before the ports open, so that their first connections keep their addresses too.
+        foreach (var network in config.Networks.Where(network => plans.ContainsKey(network.Vni) && !config.Settled.Contains(network.Vni)))
+            ReconcileClientAddresses(network, plans[network.Vni].ClientAddresses, config.Compares(network), write, changes, errors);
         var report = write ? _balancer.Apply(views) : _balancer.Observe(views);
         errors.RemoveAll(error => error.Service is null && report.Errors.Any(other => other.Where == error.Where));
         var unwritten = report.Errors.Select(error => error.Where).ToHashSet();
@@ -73,6 +79,8 @@ public sealed class PublishedPorts(IngressHost host, HeldAddresses held, TimePro
         report = report.Then(
             _flows.Apply(views with { Networks = [.. views.Networks.Where(view => view.Entrance != Entrance.Host)] }, report));
         _plans = plans;
+        foreach (var vni in _clientAddresses.Keys.Except(plans.Keys).ToList())
+            _clientAddresses.Remove(vni);
         foreach (var (vni, plan) in plans)
         {
             _ = !plan.IsUsed && report.NextDue is null && report.Errors.All(error => error.Network != plan.Views[0].Name)
@@ -80,6 +88,39 @@ public sealed class PublishedPorts(IngressHost host, HeldAddresses held, TimePro
                 : _unused.Remove(vni);
         }
         return report;
+    }
+
+    /// <param name="wanted">Null: the network needs no such table.</param>
+    /// <param name="isCompared">False: the kernel is trusted to have what was last written.</param>
+    private void ReconcileClientAddresses(VipNetwork network, ClientAddressTable? wanted, bool isCompared, bool write,
+        List<VipChange> changes, List<VipError> errors)
+    {
+        if (!isCompared && _clientAddresses.TryGetValue(network.Vni, out var written) && (wanted?.IsSameAs(written) ?? written is null))
+            return;
+        _clientAddresses.Remove(network.Vni);
+        try
+        {
+            using var netns = NamedNamespaces.OpenPinned(network.Netns);
+            using var nft = NfTables.Open(netns);
+            if (wanted is null ? OwnedTable.Exists(nft, ClientAddressTable.Name) : !wanted.Table.IsIn(nft))
+            {
+                changes.Add(
+                    new(Name, network.Name, network.Netns, $"{ClientAddressTable.Name} {(wanted is null ? "removed" : "written")}"));
+                if (!write)
+                    return;
+                if (wanted is null)
+                    OwnedTable.Remove(nft, ClientAddressTable.Name);
+                else
+                    wanted.Table.Replace(nft);
+            }
+            if (write && wanted?.DeleteMisroutedFlows(netns) is > 0 and var deleted)
+                changes.Add(new(Name, network.Name, network.Netns, $"{deleted} stale conntrack entries deleted"));
+            _clientAddresses[network.Vni] = wanted;
+        }
+        catch (KernelException e)
+        {
+            errors.Add(new VipError(Name, network.Name, null, network.Netns, e.Message, VipError.IsGone(e)));
+        }
     }
 
     private static void OnHost(Action step, List<VipError> errors)
@@ -94,9 +135,12 @@ public sealed class PublishedPorts(IngressHost host, HeldAddresses held, TimePro
         }
     }
 
-    private static bool IsUsed(VipNetwork network) => network.HostServices.Count > 0 || Publications.Any(network);
+    private static bool IsUsed(VipNetwork network) =>
+        network.HostServices.Count > 0 || Publications.Any(network) || KeepsClientAddresses(network);
 
-    private static Plan PlanOf(VipNetwork network, List<VipError> errors)
+    private static bool KeepsClientAddresses(VipNetwork network) => network.Services.Any(service => service.KeepsClientAddress);
+
+    private Plan PlanOf(VipNetwork network, List<VipError> errors)
     {
         var publications = Publications.Of(network);
         errors.AddRange(publications.Where(one => one.Inside == 0).Select(one => new VipError(Name, network.Name, one.Service.Name, "host",
@@ -113,7 +157,8 @@ public sealed class PublishedPorts(IngressHost host, HeldAddresses held, TimePro
             .. uplink.DistinctBy(inside => inside.AddressFamily)
                 .Select(inside => new WantedTable(network, inside, [.. publications.SelectMany(one => HostForward.Of(one, inside))]))
                 .Where(table => table.Forwards.Count > 0),
-        ]);
+        ],
+        KeepsClientAddresses(network) ? new(network, publications, uplink, host.TransitRanges, DefaultRoutes.Misrouted(network)) : null);
     }
 
     private static List<IPAddress> ReadUplink(VipNetwork network, List<VipError> errors)
@@ -130,5 +175,5 @@ public sealed class PublishedPorts(IngressHost host, HeldAddresses held, TimePro
         }
     }
 
-    private sealed record Plan(bool IsUsed, List<VipNetwork> Views, List<WantedTable> Tables);
+    private sealed record Plan(bool IsUsed, List<VipNetwork> Views, List<WantedTable> Tables, ClientAddressTable? ClientAddresses);
 }

@@ -91,5 +91,9 @@ internal sealed class StatusBuilder(
             Why = path?.Reason ?? (service.EndpointMode == EndpointMode.Dnsrr
                 ? "DNS round robin: the name resolves to the backends"
                 : "this node has no endpoint on the network"),
+            Schedulers = EffectiveSchedulers.Describe(service, snapshot.VipsForwardingTo(service.Id).Any(),
+                path?.Balancers.Contains(BalancerNames.Ipvs) == false ? null : []) is var schedulers && schedulers != service.Scheduler
+                ? schedulers
+                : null,
         };
 }

@@ -268,6 +268,7 @@ internal sealed class NodeAgent : IAsyncDisposable
             Reachability = Reachability.Table,
             RestrictsInheritedForwarding = _options.InheritedForwarding == InheritedForwarding.Restrict,
             FiltersAddresses = probed.Any(feature => feature is { Name: KernelFeatures.AddressFilter, Present: true }),
+            HasReturnPath = probed.Any(feature => feature is { Name: ClientAddresses.Feature, Present: true }),
         };
     }
 

@@ -4,6 +4,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Kernel.WireGuard;
+using OverlayNet.Overlay;
 using OverlayNet.Vip.Balancers;
 
 namespace OverlayNet.Daemon.Machine;
@@ -36,8 +37,11 @@ public static class KernelFeatures
                     "load the kernel module vxlan"));
             features.Add(new KernelFeature("veth", true, Tries(() => links.Add(new VethSpec { Name = "probe2", PeerName = "probe3" })),
                 "load the kernel module veth"));
-            features.Add(new KernelFeature(AddressFilter, false, Tries(AddIngressChain),
+            var hasNetdev = TriesRules(AddIngressChain);
+            features.Add(new KernelFeature(AddressFilter, false, hasNetdev,
                 "containers can take over each other's addresses; use a kernel with CONFIG_NF_TABLES_NETDEV"));
+            features.Add(new KernelFeature(ClientAddresses.Feature, false, hasNetdev && TriesRules(ReturnPath.Probe),
+                "services cannot keep the client's address; use a kernel with CONFIG_NF_CONNTRACK_ZONES and CONFIG_NF_TABLES_NETDEV"));
             using var generic = NetlinkSocket.Open(NetlinkProtocol.Generic);
             features.Add(new KernelFeature(FallbackBalancer.IpvsFeature, false, GenericNetlink.Resolve(generic, "IPVS") is not null,
                 "service VIPs use the nft and ebpf balancers instead; to use IPVS, load the kernel module ip_vs"));
@@ -93,12 +97,14 @@ public static class KernelFeatures
         NamespaceIdentity.Of(host);
     }
 
-    private static void AddIngressChain()
+    private static void AddIngressChain(NfTables nft) => new OwnedTable(new NfTable(NfFamily.Netdev, "probe"))
+        .With(NfChain.Base("probe", "filter", NfHook.NetdevIngress, NfPriority.Filter) with { Devices = ["lo"] }).Replace(nft);
+
+    private static bool TriesRules(Action<NfTables> write) => Tries(() =>
     {
         using var nft = NfTables.Open();
-        new OwnedTable(new NfTable(NfFamily.Netdev, "probe"))
-            .With(NfChain.Base("probe", "filter", NfHook.NetdevIngress, NfPriority.Filter) with { Devices = ["lo"] }).Replace(nft);
-    }
+        write(nft);
+    });
 
     private static bool Tries(Action attempt)
     {

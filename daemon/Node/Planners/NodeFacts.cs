@@ -36,6 +36,9 @@ public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int Und
     /// <inheritdoc cref="OverlayConfig.FiltersAddresses"/>
     public bool FiltersAddresses { get; init; } = true;
 
+    /// <inheritdoc cref="OverlayConfig.HasReturnPath"/>
+    public bool HasReturnPath { get; init; } = true;
+
     /// <inheritdoc cref="OverlayConfig.HostUsesIPv6"/>
     public bool HostUsesIPv6 { get; init; } = true;
 

@@ -49,6 +49,7 @@ public static class OverlayPlanner
     {
         RestrictsInheritedForwarding = node.RestrictsInheritedForwarding,
         FiltersAddresses = node.FiltersAddresses,
+        HasReturnPath = node.HasReturnPath,
         HostUsesIPv6 = node.HostUsesIPv6,
         ClusterId = snapshot.ClusterId,
         NodeId = node.NodeId,

@@ -174,7 +174,9 @@ public static class VipPlanner
 
         IEnumerable<VipService> Of(Service service)
         {
-            if (planned(service) is var known && known.FirstOrDefault() is { } before
+            var keepsClientAddress = service.KeepClientAddress && LocalNetworks.IsPublished(snapshot, service)
+                && ClientAddresses.IsSupportedBy(snapshot.Nodes.GetValueOrDefault(nodeId));
+            if (planned(service) is var known && known.FirstOrDefault() is { } before && before.KeepsClientAddress == keepsClientAddress
                 && before.Fronts.SequenceEqual(fronts[service.Id]) && before.Ports.All(port => port == Marked(port)))
                 return known;
             var backends = backendsOf(service);
@@ -183,6 +185,7 @@ public static class VipPlanner
             {
                 Ports = [.. fresh.Ports.Select(Marked)],
                 Fronts = [.. fronts[service.Id]],
+                KeepsClientAddress = keepsClientAddress,
                 ReachesOutside = service.Peering is { Remotes.Count: > 0 },
             };
             return own is null ? [OfIngressNodes(snapshot, fresh)]
@@ -240,6 +243,7 @@ public static class VipPlanner
             AllPorts = service.Ports.Count > 0 && service.ForwardsEveryPort(),
             AllowFrom = service.AllowFrom ?? [],
             PrefersLocal = service.PreferLocal,
+            PublishesLocally = service.PublishPolicy == PublishPolicy.Local,
             Scheduler = service.Scheduler,
             AffinitySeconds = service.AffinitySeconds,
             Balancer = service.Balancer.ToString().ToLowerInvariant(),
@@ -257,6 +261,7 @@ public static class VipPlanner
                         Mac = backend.Origin == BackendOrigin.Container ? MacAddress.Parse(backend.Endpoint.Mac) : default,
                         Weight = backends.WeightOf(backend, now),
                         Local = backend.Endpoint.NodeId == nodeId,
+                        HasReturnPath = backend.Origin == BackendOrigin.Container && ClientAddresses.IsSupportedBy(backend.Node),
                         External = backend.Origin != BackendOrigin.Container,
                         Skips = backends.SkippedBy(backend),
                         Failed = backend.IsFailing,

@@ -62,6 +62,8 @@ internal static class NewCapabilities
             service => service.Nodes is not null, "Service.nodes"),
         new("Services that use starting containers (--serve-starting)", "serveStarting", "--serve-starting=false",
             ServiceOptions.PlacementFeature, service => service.ServeStarting, "Service.serveStarting"),
+        new("Services that keep the client's address (--keep-client-address)", "keepClientAddress", "--keep-client-address=false",
+            ClientAddresses.Feature, service => service.KeepClientAddress, "Service.keepClientAddress"),
     ];
 
     public static IReadOnlyList<NewCapability> All { get; } =
@@ -246,10 +248,14 @@ internal static class NewCapabilities
     /// <exception cref="RegistryException">A node lacks the feature, and would ignore the switch.</exception>
     public static void RequireFeature(Snapshot snapshot, string feature, string field, string alternative)
     {
-        if (OlderNode(snapshot, feature) is { } older)
-            throw Refuse.Conflict("node-too-old", field, "true",
+        if (OlderNode(snapshot, feature) is not { } older)
+            return;
+        throw feature == ClientAddresses.Feature && !EarlierReleases.IsRunBy(older)
+            ? Refuse.Conflict("node-too-old", field, "true", $"the kernel of node '{older.Name}' lacks what this setting needs",
+                $"see 'overlaynet status' there, or {alternative}")
+            : Refuse.Conflict("node-too-old", field, "true",
                 $"node '{older.Name}' runs an earlier release, which would ignore this setting",
-                    $"upgrade that node first, or {alternative}");
+                $"upgrade that node first, or {alternative}");
     }
 
     /// <summary>A node whose daemon is of an earlier release; null: there is none. One that has not spoken yet has only just

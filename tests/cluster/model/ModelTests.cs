@@ -33,10 +33,17 @@ public sealed class ModelTests(ITestOutputHelper output)
         Assert.All(operations, operation => Assert.Contains($" floating-{operation} ", steps, StringComparison.Ordinal));
     }
 
+    /// <summary>Both seeds have daemon restarts and a backend on two networks, and the first a failover.</summary>
+    [Theory]
+    [InlineData("458", "--floating-vips")]
+    [InlineData("814", "--profile=docker")]
+    public void Backends_see_the_source_address_that_the_model_expects(string seed, string option) => Assert.Contains("keep=true",
+        Run(TimeSpan.FromMinutes(15), [option, .. ClientAddress, "--seed", seed, "--steps", "50"]), StringComparison.OrdinalIgnoreCase);
+
     [Fact]
     [Trait("Category", "Soak")]
     public void Half_an_hour_with_floating_VIPs_agrees_with_the_model() =>
-        Run(TimeSpan.FromMinutes(45), "--floating-vips", "--duration", "1800", "--min-count", "5", "--quiet");
+        Run(TimeSpan.FromMinutes(45), [.. ClientAddress, "--floating-vips", "--duration", "1800", "--min-count", "5", "--quiet"]);
 
     [Fact]
     public void Clients_that_can_reach_some_backend_get_only_answers_during_partitions_of_the_overlay()
@@ -68,7 +75,7 @@ public sealed class ModelTests(ITestOutputHelper output)
     [Fact]
     [Trait("Category", "Soak")]
     public void Half_an_hour_with_Docker_agrees_with_the_model() =>
-        Run(TimeSpan.FromMinutes(45), "--profile", "docker", "--duration", "1800", "--min-count", "5", "--quiet");
+        Run(TimeSpan.FromMinutes(45), [.. ClientAddress, "--profile", "docker", "--duration", "1800", "--min-count", "5", "--quiet"]);
 
     [Theory]
     [Trait("Category", "Soak")]
@@ -78,6 +85,8 @@ public sealed class ModelTests(ITestOutputHelper output)
         Run(TimeSpan.FromMinutes(75), "--lifecycle", managers, "--duration", "1800", "--min-count", "5", "--quiet");
 
     private static string[] Partitions => ["--enable", "partition", "--enable", "partition-without-quorum"];
+
+    private static string[] ClientAddress => ["--enable", "service-client-address"];
 
     private void RunLonger(string seed) => Run(TimeSpan.FromMinutes(10), "--seed", seed, "--steps", "80");
 

@@ -3,6 +3,7 @@ using OverlayNet.ClusterTests.FloatingVip;
 using OverlayNet.ClusterTests.Health;
 using OverlayNet.ClusterTests.Readable;
 using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.TestHarness.Compatibility;
 using OverlayNet.TestHarness.Managers;
 using OverlayNet.TestHarness.Tunnels;
@@ -243,6 +244,31 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         manager.Cli("apply", "-f", file);
         Assert.Contains("earlier release", manager.TryCli("compose", "up", "-f", project).Error, StringComparison.Ordinal);
         Assert.Equal("web1", manager.Cli("service", "rollout", "web", "--", "true").Text);
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void A_node_of_10d5ecc1_keeps_serving_a_service_that_keeps_the_clients_address()
+    {
+        using var lab = new ServiceCluster(nodes: 3);
+        var (outside, earlier) = (lab.Cluster.Outside, lab.Cluster.Nodes[2]);
+        lab.Do("service create --network app --keep-client-address --port 8080:80 web");
+        lab.Do("service create --network app --keep-client-address --port 8081:80 old");
+        lab.Backend("web1", lab.Two, "web");
+        lab.Backend("old1", earlier, "old");
+        Assert.Contains("--keep-client-address", lab.One.TryCli("cluster", "downgrade", "--check").Output, StringComparison.Ordinal);
+
+        earlier.PowerOff();
+        earlier.Programs = Programs(Releases.Of10d5ecc1);
+        earlier.Boot();
+        lab.Backend("old2", earlier, "old");
+
+        Wait.Until("inspect names it", () => lab.Do("service inspect web").Contains("address: node3", StringComparison.Ordinal));
+        lab.Reaches(outside, "192.0.2.1:8081", "old2");
+        lab.Reaches(outside, "192.0.2.3:8080", "web1");
+        Assert.Equal(ServiceCluster.OutsideAddress, lab.Ask(outside, "192.0.2.1:8080")[1]);
+        Assert.Contains("earlier release", lab.One.TryCli("service", "create", "--network", "app", "--keep-client-address", "new").Error,
+            StringComparison.Ordinal);
     }
 
     [Fact]

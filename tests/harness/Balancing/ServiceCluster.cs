@@ -6,7 +6,7 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.TestHarness.Balancing;
 
-/// <summary>Two nodes with the dual-stack network 'app', and clients and servers that say who answered.</summary>
+/// <summary>Two nodes, or more, with the dual-stack network 'app', and clients and servers that say who answered.</summary>
 public sealed class ServiceCluster : IDisposable
 {
     /// <summary>What the nodes see of <see cref="Cluster.Outside"/>.</summary>
@@ -39,9 +39,13 @@ public sealed class ServiceCluster : IDisposable
 
     private readonly ConcurrentBag<Socket> _sockets = [];
 
-    public ServiceCluster(params string[] settings)
+    public ServiceCluster(params string[] settings) : this(2, settings)
     {
-        Cluster = Cluster.Start(2, 4, settings);
+    }
+
+    public ServiceCluster(int nodes, params string[] settings)
+    {
+        Cluster = Cluster.Start(nodes, 4, settings);
         (One, Two) = (Cluster.Nodes[0], Cluster.Nodes[1]);
         One.Cli("network", "create", "--subnet", "10.65.0.0/24", "--subnet6", "fd00:65::/64", "app");
     }
@@ -68,6 +72,10 @@ public sealed class ServiceCluster : IDisposable
         container.Start("python3", ["-c", Server, container.Name, listen, .. ports.Split(' ')]).Says("listening");
         return container;
     }
+
+    /// <summary>The same server as a program on a node's host, on all its addresses.</summary>
+    public static BackgroundProcess ServeOnHost(ClusterNode node, string port) =>
+        BackgroundProcess.In(node.Netns, "python3", "-c", Server, node.Name, "::", port).Says("listening");
 
     /// <summary>A namespace behind a container's own NAT, as with Docker in Docker. eBPF does not see its sockets.</summary>
     public string Nest(Container outer)
@@ -101,7 +109,10 @@ public sealed class ServiceCluster : IDisposable
             () => new Socket(target.AddressFamily, udp ? SocketType.Dgram : SocketType.Stream, ProtocolType.Unspecified));
         _sockets.Add(socket);
         if (from is not null)
+        {
+            socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
             socket.Bind(IPEndPoint.Parse(from));
+        }
         socket.ReceiveTimeout = udp ? 500 : 5000;
         using var limit = new CancellationTokenSource(timeoutMs);
         socket.ConnectAsync(target, limit.Token).AsTask().GetAwaiter().GetResult();

@@ -1,6 +1,7 @@
 """Routing: a container's address, a service VIP or a published port reaches exactly the eligible backends, in proportion."""
 import math
 from collections import Counter
+from ipaddress import ip_address, ip_network
 
 from ..routes import published_routes, vip_routes
 from ..traffic import SILENCE_TIMEOUT, parse_answer, sample_call
@@ -19,6 +20,12 @@ def wrong_answers(route, outcomes):
             yield f'{route}: expected one of {sorted(route.backends)} at port {route.target}, got "{outcome}"'
         elif _sees_client(route, answer.server) and answer.source != route.source:
             yield f'{route}: {answer.server} saw the client as {answer.source} instead of {route.source}'
+
+
+def wrong_sources(route, outcomes):
+    for answer in map(parse_answer, outcomes):
+        if answer.server in route.seen_as and ip_address(answer.source) not in ip_network(route.seen_as[answer.server]):
+            yield f'{route}: {answer.server} saw the client as {answer.source} instead of {route.seen_as[answer.server]}'
 
 
 def failed_attempts(traffic, routes):
@@ -77,7 +84,7 @@ class Reachability(Check):
             outcome, = outcomes
             if parse_answer(outcome) or (self._must_refuse(route) and outcome == '!timeout'):
                 yield f'{route}: expected a refusal, got "{outcome}"'
-        elif wrong := list(wrong_answers(route, outcomes)):
+        elif wrong := list(wrong_answers(route, outcomes)) or list(wrong_sources(route, outcomes)):
             yield from wrong
         else:
             servers = sorted(_connections_by_server(outcomes))

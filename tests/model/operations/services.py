@@ -174,6 +174,20 @@ class PublishMode(Update):
         return publish_options(service)
 
 
+class ClientAddress(Update):
+    """Switches --keep-client-address. It is drawn to be on more often than off."""
+
+    def draw_change(self, rng):
+        return {'keep': rng.random() < 0.8}
+
+    def accepts(self, model, service, keep):
+        return service.mode == 'vip' and keep != service.keeps_client_address
+
+    def change(self, service, keep):
+        service.keeps_client_address = keep
+        return [f'--keep-client-address={str(keep).lower()}']
+
+
 class AddExternal(Update):
     """Adds a backend outside the cluster, or changes its weight."""
 

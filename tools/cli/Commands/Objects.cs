@@ -120,7 +120,7 @@ internal static class Objects
 
     /// <summary>Prints the objects as a JSON array, as Docker's inspect does.</summary>
     public static CliCommand Inspect(Shell shell, string noun, ApiOperation list, ApiOperation show, string example,
-        Option<string?>? network = null)
+        Option<string?>? network = null, Func<ApiClient, byte[], CancellationToken, Task<byte[]>>? amend = null)
     {
         var references = References(noun.Split(' ')[^1].ToUpperInvariant(), noun, list, shell);
         var command = new CliCommand("inspect", $"Show the details of one or more {noun}s as JSON.", example) { references };
@@ -130,7 +130,10 @@ internal static class Objects
         {
             var objects = new List<byte[]>();
             foreach (var reference in parsed.GetValue(references)!)
-                objects.Add(await api.SendAsync(show.For(reference, parsed, network), cancellation));
+            {
+                var body = await api.SendAsync(show.For(reference, parsed, network), cancellation);
+                objects.Add(amend is null ? body : await amend(api, body, cancellation));
+            }
             Shell.WriteJson(parsed.InvocationConfiguration.Output, Array(objects));
         });
         return command;

@@ -1,10 +1,13 @@
 using System.CommandLine;
+using System.Text;
+using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Lists;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
+using OverlayNet.Vip.Balancers;
 
 namespace OverlayNet.Tools.Commands;
 
@@ -18,7 +21,7 @@ internal static class ServiceCommands
         Make(shell),
         Update(shell),
         List(shell),
-        Objects.Inspect(shell, "service", ServicesApi.List, ServicesApi.Show, "service inspect web", Network(shell)),
+        Objects.Inspect(shell, "service", ServicesApi.List, ServicesApi.Show, "service inspect web", Network(shell), AddLimitsAsync),
         Objects.Remove(shell, "service", ServicesApi.Objects, "Remove services.", "service rm web", Network(shell),
             force: "Remove a service even if it has endpoints. The endpoints stay attached to the network."),
         Backends(shell),
@@ -99,16 +102,12 @@ internal static class ServiceCommands
 
     private static async Task<IEnumerable<ListRow>> RowsAsync(ApiClient api, List<Service> services, CancellationToken cancellation)
     {
-        var networks = (await api.CallAsync(NetworksApi.List, cancellation)).ToDictionary(n => n.Id, n => n.Name);
-        // A peer cluster serves these lists, but not its whole snapshot.
-        var snapshot = new RegistrySnapshot
-        {
-            ClusterId = "",
-            ClusterDomain = "",
-            Nodes = await api.CallAsync(NodesApi.List, cancellation),
-            Services = services,
-            Endpoints = await api.CallAsync(EndpointsApi.List, cancellation),
-        };
+        var snapshot = await SnapshotAsync(api, services, cancellation);
+        var networks = snapshot.Networks.ToDictionary(network => network.Id, network => network.Name);
+        var floating = api.IsForPeer || !services.Exists(EffectiveSchedulers.MayDiffer) ? []
+            : (await api.CallAsync(VipsApi.List, cancellation)).SelectMany(vip => vip.ServiceIds()).ToHashSet();
+        var byIpvs = snapshot.Nodes.Where(node => !node.Witness)
+            .ToLookup(node => node.Features.Contains(BalancerNames.Ipvs), node => node.Name);
         var rows = new List<ListRow>();
         foreach (var backends in ServiceBackends.OfAll(snapshot).OrderBy(one => one.Service.Name, StringComparer.Ordinal))
         {
@@ -121,10 +120,37 @@ internal static class ServiceCommands
                 service.Id, service.Name, networks.GetValueOrDefault(service.NetworkId, service.NetworkId),
                 Text.Word(service.EndpointMode), Text.Or(Text.Join(service.Vip4, service.Vip6)),
                 string.Join(", ", service.Ports.Select(Text.Port).Concat(service.ForwardsEveryPort() ? ["all"] : [])),
-                $"{Math.Max(0, backends.Healthy - unreachable)}/{backends.Total}", service.Scheduler));
+                $"{Math.Max(0, backends.Healthy - unreachable)}/{backends.Total}",
+                EffectiveSchedulers.Describe(service, floating.Contains(service.Id), byIpvs[true].Any() ? [.. byIpvs[false]] : null)));
         }
         return rows;
     }
+
+    /// <summary>Adds where a service cannot keep the client's address, which depends on other objects.</summary>
+    private static async Task<byte[]> AddLimitsAsync(ApiClient api, byte[] body, CancellationToken cancellation)
+    {
+        var json = JsonNode.Parse(body)!;
+        if ((bool?)json["keepClientAddress"] != true)
+            return body;
+        var service = ApiClient.Parse(body, ServicesApi.Show.Response!);
+        var snapshot = await SnapshotAsync(api, [service], cancellation);
+        var backends = ServiceBackends.Of(snapshot, service);
+        var limits = ClientAddresses.NotKept(backends, snapshot.Nodes).Select(limit => limit.Where)
+            .Append(ClientAddresses.PerhapsNotKept(backends, snapshot));
+        json["clientAddressNotKept"] = new JsonArray([.. limits.OfType<string>().Select(limit => (JsonNode)limit)]);
+        return Encoding.UTF8.GetBytes(json.ToJsonString());
+    }
+
+    /// <summary>A peer cluster serves these lists, but not its whole snapshot.</summary>
+    private static async Task<RegistrySnapshot> SnapshotAsync(ApiClient api, List<Service> services, CancellationToken cancel) => new()
+    {
+        ClusterId = "",
+        ClusterDomain = "",
+        Networks = await api.CallAsync(NetworksApi.List, cancel),
+        Nodes = await api.CallAsync(NodesApi.List, cancel),
+        Services = services,
+        Endpoints = await api.CallAsync(EndpointsApi.List, cancel),
+    };
 
     private static CliCommand Backends(Shell shell)
     {

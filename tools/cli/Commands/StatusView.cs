@@ -106,7 +106,7 @@ internal static class StatusView
         var table = new Table("SERVICE", "NETWORK", "VIP", "HEALTHY", "BALANCER", "WHY");
         foreach (var service in status.Services)
             table.Add(service.Name, service.Network, Text.Or(service.Vip), $"{Text.Number(service.Healthy)}/{Text.Number(service.Total)}",
-                Text.Or(service.Balancer), Text.Or(service.Why));
+                Text.Or(service.Balancer), Text.Or(service.Why) + (service.Schedulers is { } used ? $"; scheduler {used}" : ""));
         return table;
     }
 }

@@ -128,6 +128,8 @@ internal static class TraceCommand
             $"{(probe.Mark > 0 ? $" port {Text.Number(probe.Mark)}" : "")}: {(probe.Outcome == "silent" ? "timed out" : probe.Outcome)}" +
             $"{(probe.RoundTripMs is { } ms ? string.Create(CultureInfo.InvariantCulture, $" in {ms:0.00} ms") : "")}" +
             $"{(probe.Backend is { } backend ? $" (backend {backend})" : "")}");
+        if (probe.SourceAtBackend is { } source)
+            output.WriteLine($"        source: the backend sees {source}");
         foreach (var (word, seen) in new[] { ("seen", requests), ("answer", probe.Seen.Where(seen => !seen.Request).ToList()) })
         {
             if (seen.Count > 0)

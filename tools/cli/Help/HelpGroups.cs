@@ -46,7 +46,7 @@ internal static class HelpGroups
             ("Common", "--network --port --alias --label"),
             Health,
             ("Deployment", "--replicas --node --serve-starting"),
-            ("Publishing", "--allow-from --publish-mode --publish-policy"),
+            ("Publishing", "--allow-from --publish-mode --publish-policy --keep-client-address"),
             ("Load Balancing", "--backend --scheduler --affinity --prefer-local --drain --slow-start --all-ports --balancer"),
             ("Address and DNS", "--vip --vip6 --endpoint-mode --all-addresses --publish-not-ready"),
             ("Peering", "--export --import --failover"),

@@ -55,6 +55,9 @@ internal sealed class ApiClient : IDisposable
         _http.DefaultRequestHeaders.Add(Protocol.Header, Protocol.Version.ToString(System.Globalization.CultureInfo.InvariantCulture));
     }
 
+    /// <summary>Its requests are for a peer cluster, which answers only some routes.</summary>
+    public bool IsForPeer => _http.DefaultRequestHeaders.Contains(Protocol.DcHeader);
+
     /// <summary>For what writes the whole registry: a large one on a slow disk takes minutes.</summary>
     public ApiClient WithLongTimeout()
     {

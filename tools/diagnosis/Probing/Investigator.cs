@@ -34,17 +34,24 @@ internal sealed class Investigator(NodeView node, RemoteProbes remote)
         var other = !isLocal ? remote.Start(from.NodeId, new(sending, [probe]))
             : to is null ? null
             : remote.Start(to.NodeId, new(receiving, []));
+        var further = SideBySide.Run(path.Further,
+            end => remote.Start(end.NodeId, new(new ProbeWatch(probe, end.Places, IsSender: false, null), [])));
         using var observer = new ProbeObserver(node, isLocal ? sending : receiving!);
         var outcome = isLocal ? Send(from.Places[0], probe, send) : (SendOutcome?)null;
-        var reports = SideBySide.Run<Func<ProbeReport>?, ProbeReport?>(isLocal ? [observer.Finish, other] : [other, observer.Finish],
-            finish => finish?.Invoke(), atOnce: isLocal ? 2 : 1);
-        var verdict = ProbeVerdict.Of(reports[0]!, reports[1], isPartial) with { IsSkipped = !isLocal && reports[0]!.Outcomes.Count == 0 };
+        var reports = SideBySide.Run<Func<ProbeReport>?, ProbeReport?>(
+            isLocal ? [observer.Finish, other, .. further] : [other, observer.Finish], finish => finish?.Invoke(),
+            atOnce: isLocal ? int.MaxValue : 1);
+        var verdict = ProbeVerdict.Of(reports[0]!, Joined([.. reports.Skip(1).OfType<ProbeReport>()]), isPartial) with
+        {
+            IsSkipped = !isLocal && reports[0]!.Outcomes.Count == 0,
+            Legs = [.. reports.SelectMany(report => report?.Legs ?? [])],
+        };
         if (outcome == SendOutcome.Answered || reports[0]!.Outcomes is [SendOutcome.Answered])
             return new ProbeVerdict(null, null, ["a repeated probe was answered"])
             {
                 IsAnswered = true,
-                Redirects =
-                    [.. reports.SelectMany(report => report?.Legs ?? []).Where(leg => leg is { IsReply: false, Diversion: not null })
+                Legs = verdict.Legs,
+                Redirects = [.. verdict.Legs.Where(leg => leg is { IsReply: false, Diversion: not null })
                     .Select(leg => new ProbeVerdict(leg, leg.Diversion, []).Summary)],
             };
         if (to is null || verdict is not { HasLeftHost: true, Leg: { } leg } || leg.IsTunnelled != path.IsTunnelled)
@@ -53,6 +60,14 @@ internal sealed class Investigator(NodeView node, RemoteProbes remote)
         var name = node.NodeNameOf(next.NodeId);
         return watched.IsTraced && name != leg.Node ? verdict with { MissedBy = name } : verdict;
     }
+
+    /// <summary>The nodes behind the sender as one. Replies pass them in reverse.</summary>
+    private static ProbeReport Joined(List<ProbeReport> reports) => new([],
+        [
+            .. reports.SelectMany(report => report.Legs).Where(leg => !leg.IsReply),
+            .. Enumerable.Reverse(reports).SelectMany(report => report.Legs).Where(leg => leg.IsReply),
+        ],
+        [.. reports.SelectMany(report => report.Missing)]);
 
     private SendOutcome Send(ProbePlace place, ProbePacket probe, Func<NetworkNamespace, ProbePacket, SendOutcome>? send)
     {

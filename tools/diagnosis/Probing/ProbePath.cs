@@ -9,6 +9,9 @@ internal sealed record ProbeEnd(string NodeId, params IReadOnlyList<ProbePlace> 
 /// <param name="Receiver">Null: the probe stays on the sender's node, or leaves the cluster.</param>
 internal sealed record ProbePath(ProbeEnd Sender, ProbeEnd? Receiver = null, bool IsTunnelled = false)
 {
+    /// <summary>Other nodes that a probe from this node may pass, in their order.</summary>
+    public IReadOnlyList<ProbeEnd> Further { get; init; } = [];
+
     /// <param name="from">A container, or a node's own endpoint in a network.</param>
     /// <param name="to">Null or external: the probe goes to the network's gateway, or through it.</param>
     public static ProbePath InNetwork(Endpoint from, Endpoint? to = null)

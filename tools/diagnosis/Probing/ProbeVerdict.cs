@@ -13,6 +13,9 @@ internal sealed record ProbeVerdict(ProbeLeg? Leg, ProbeCause? Cause, IReadOnlyL
     /// <summary>Of a probe that was answered: other programs' rules that redirected it.</summary>
     public IReadOnlyList<string> Redirects { get; init; } = [];
 
+    /// <summary>Of a probe that was followed: all that the nodes reported.</summary>
+    public IReadOnlyList<ProbeLeg> Legs { get; init; } = [];
+
     /// <summary>The probe was not followed, so a deliberate filter has not been ruled out.</summary>
     public bool IsSkipped { get; init; }
 

@@ -32,6 +32,9 @@ internal sealed class ExistingCluster(RegistrySnapshot? snapshot)
     /// <summary>Every node can keep a service on its nodes.</summary>
     public bool KnowsPlacement { get; } = snapshot?.Nodes.All(node => node.Features.Contains(ServiceOptions.PlacementFeature)) == true;
 
+    /// <summary>Every node can keep clients' addresses.</summary>
+    public bool KeepsClientAddresses { get; } = snapshot?.Nodes.All(ClientAddresses.IsSupportedBy) == true;
+
     public IEnumerable<(string Network, Service Service)> Services =>
         from service in snapshot?.Services ?? []
         join network in snapshot?.Networks ?? [] on service.NetworkId equals network.Id

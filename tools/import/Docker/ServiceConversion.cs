@@ -84,6 +84,10 @@ internal sealed class ServiceConversion
             var ports = (network == entry ? moved.Select(port => $"{port}") : targets)
                 .Concat(service.Exposed.Except(targets)).ToList();
             InputLimit.Ports.Check(service.Place, ports.Count);
+            var before = _own.GetValueOrDefault((network.Name, _names[service]));
+            if (network == entry && moved.Count > 0 && _cluster is { IsKnown: true, KeepsClientAddresses: false })
+                _into.Change(service.Place, $"service '{service.Name}' will often see a node's address instead of the client's address",
+                    $"upgrade all nodes, then run 'overlaynet service update --keep-client-address {_names[service]}'");
             _into.Objects.Add(new FileObject("services", _names[service], ExtensionSettings.Over(
             [
                 new("network", network.Name),
@@ -93,6 +97,8 @@ internal sealed class ServiceConversion
                 Imported.One("endpoint-mode", service.IsDnsrr ? "dnsrr" : null),
                 Imported.Switch("all-addresses", service.IsDnsrr),
                 Imported.One("publish-mode", isHostMode && network == entry ? "host" : null),
+                // The backends of an existing service may rely on what they see.
+                Imported.Switch("keep-client-address", before?.KeepClientAddress ?? (network == entry && _cluster.KeepsClientAddresses)),
                 Imported.Several("aliases", aliases),
                 Imported.One("replicas", placement.Replicas > 0 ? Text.Number(placement.Replicas) : null),
                 Imported.Several("nodes", placement.Nodes ?? []),

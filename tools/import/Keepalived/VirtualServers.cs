@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
 using OverlayNet.Tools.Files;
+using OverlayNet.Vip.Balancers;
 
 namespace OverlayNet.Tools.Import.Keepalived;
 
@@ -149,6 +150,7 @@ internal sealed class VirtualServers(Imported into, string? network)
         }
         Remarks(server, backends);
         var check = BackendCheck.Of(server, backends, isUdp, into);
+        var scheduler = Scheduler(server);
         var nat = NatServers(server, backends).ToList();
         var ports = addresses.ToLookup(address => address.Port);
         into.Input.Budget.Repeat(server.Place, (ports.Count - 1L) * backends.Count);
@@ -158,14 +160,25 @@ internal sealed class VirtualServers(Imported into, string? network)
             var settings = new List<Setting?>
             {
                 into.Backends(server.Place, backends.Select(Backend).OfType<string>()),
-                Imported.One("scheduler", into.Scheduler(server.Last("lb_algo", "lvs_sched")?.Place ?? server.Place,
-                    server.Last("lb_algo", "lvs_sched")?.Value ?? "wlc")),
+                Imported.One("scheduler", scheduler),
                 // Its initial value is six minutes.
                 server.Last("persistence_timeout") is { } persistence ? new Setting("affinity", persistence.Value ?? "360") : null,
             };
             settings.AddRange(check);
             _fronts.AddRange(port.Select(address => new Front(address.Place, name, port.Key, isUdp, address.Address, settings, nat)));
         }
+    }
+
+    private string? Scheduler(Statement server)
+    {
+        var given = server.Last("lb_algo", "lvs_sched");
+        var (place, hasAffinity) = (given?.Place ?? server.Place, server.Last("persistence_timeout") is not null);
+        var scheduler = into.Scheduler(place, given?.Value ?? "wlc");
+        if (PathSelection.CountsConnections(scheduler ?? ""))
+            into.Note(place, $"scheduler {scheduler}{(given is null ? " (keepalived's default)" : "")} cannot count the connections of " +
+                $"real servers, so {(hasAffinity ? "mh (a hash of the client's address)" : "wrr (weighted round robin)")} is used instead",
+                "set the weights by the servers' capacity");
+        return scheduler;
     }
 
     private static IEnumerable<IPEndPoint> NatServers(Statement server, List<Statement> backends)

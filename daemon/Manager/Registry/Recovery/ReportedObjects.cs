@@ -60,6 +60,7 @@ internal static class ReportedObjects
             DrainSeconds = reported.DrainSeconds,
             SlowStartSeconds = reported.SlowStartSeconds,
             PreferLocal = reported.PreferLocal,
+            KeepClientAddress = reported.KeepClientAddress,
             Replicas = reported.Replicas,
             Nodes = reported.Nodes,
             ServeStarting = reported.ServeStarting,

@@ -12,7 +12,7 @@ public sealed class KeepalivedFirewallTests
     private const string Everybody = "", Nobody = "127.0.0.1/32";
 
     private const string Configuration = "vrrp_instance VI_1 {\ninterface eth0\nvirtual_router_id 1\nvirtual_ipaddress { 10.0.0.1 }\n}\n" +
-        "virtual_server 10.0.0.1 80 { real_server 10.1.0.1 80 { } }";
+        "virtual_server 10.0.0.1 80 {\nlb_algo rr\nreal_server 10.1.0.1 80 { }\n}";
 
     [Theory]
     [InlineData("ACCEPT", "INPUT -p tcp --dport 22 -m recent --update -j DROP; INPUT -d 10.0.0.2 -j DROP", Everybody, null)]

@@ -69,7 +69,7 @@ public sealed class KeepalivedMeaningTests
 
     [Fact]
     public void Every_virtual_server_gets_notes_about_client_addresses_and_input_rules() => Assert.Collection(
-        Read(("one", Configuration("virtual_server 10.0.0.1 80 { real_server 10.1.0.1 80 { } }", ""))).Notes,
+        Read(("one", Configuration("virtual_server 10.0.0.1 80 {; lb_algo rr; real_server 10.1.0.1 80 { }; }", ""))).Notes,
         note => Assert.Contains("instead of the client address", note.Message, StringComparison.Ordinal),
         note => Assert.Contains("INPUT chain", note.Message, StringComparison.Ordinal));
 
@@ -104,7 +104,7 @@ public sealed class KeepalivedMeaningTests
     [InlineData("real_server 10.1.0.1 80 { TCP_CHECK { delay_before_retry 3 } }", "'delay_before_retry'")]
     [InlineData("real_server 10.1.0.1 80 { TCP_CHECK { } }; real_server 10.1.0.2 80 { }", "no health check")]
     public void Changes_for_real_servers_get_a_note(string lines, string expected) => Assert.Contains(expected,
-        Assert.Single(Read(("one", Configuration($"virtual_server 10.0.0.1 80 {{; {lines}; }}", ""))).Notes.Skip(1),
+        Assert.Single(Read(("one", Configuration($"virtual_server 10.0.0.1 80 {{; lb_algo rr; {lines}; }}", ""))).Notes.Skip(1),
             note => !note.Message.Contains("INPUT chain", StringComparison.Ordinal)).Message, StringComparison.Ordinal);
 
     [Theory]

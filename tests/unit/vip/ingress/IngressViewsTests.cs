@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Ingress;
 
@@ -57,6 +58,24 @@ public class IngressViewsTests
     {
         var way = Views(Network(Service(new VipPort(VipPort.Tcp, 80, 80, 8080)) with { AffinitySeconds = 60 })).First();
         Assert.Equal(("mh", 0), (way.Services[0].Scheduler, way.Services[0].AffinitySeconds));
+    }
+
+    [Fact]
+    public void With_the_policy_local_a_floating_VIP_needs_other_nodes_only_for_what_this_one_cannot_serve()
+    {
+        var far = Elsewhere with { Address6 = IPAddress.Parse("fd00::6") };
+        var both = Here with { Address6 = IPAddress.Parse("fd00::5") };
+
+        Assert.Equal(far with { Weight = 0, Standby = true }, Planned(both));
+        Assert.Equal(far with { Skips = AddressFamily.InterNetwork }, Planned(both with { Skips = AddressFamily.InterNetworkV6 }));
+        Assert.Equal(far, Planned(both with { Weight = 0 }));
+
+        RealServer Planned(RealServer local) => Views(Network(Service() with
+        {
+            PublishesLocally = true,
+            Fronts = [new(IPAddress.Parse("192.0.2.100"), VipPort.Tcp, 80, 80)],
+            RealServers = [local, far],
+        })).First().Services[0].RealServers[1];
     }
 
     [Fact]

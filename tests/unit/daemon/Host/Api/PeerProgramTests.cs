@@ -124,7 +124,7 @@ public sealed class PeerProgramTests : IAsyncLifetime
             headers health holdMs host import interface internal intervalMs ipRange kind labels leave lostAfter method mtu name netns
             network onReturn panicPercent path peers port ports preferLocal publishMode publishNotReady publishPolicy rampMs
             removeBackends scheduler send service shrinkPercent slowStartSeconds state status stopOnClientAfter subnet subnet6 successes
-            timeoutMs unlessLast verify vip vip6 vni weight keepConnections nodes replicas serveStarting
+            timeoutMs unlessLast verify vip vip6 vni weight keepConnections nodes replicas serveStarting keepClientAddress
             """;
 
         var fields = OverlayNet.Daemon.Api.ManagerRoutes.All.Where(route => route.CrossesDataCentres)

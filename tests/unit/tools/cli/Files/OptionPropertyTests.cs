@@ -138,7 +138,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
             await registry.Nodes.RegisterAsync(RegistryFixture.Node(number) with
             {
                 Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, NewCapabilities.AllPortsFeature,
-                    ServiceOptions.PlacementFeature,
+                    ServiceOptions.PlacementFeature, ClientAddresses.Feature,
                     NewCapabilities.AllAddressesFeature, NewCapabilities.PublishingFeature, NewCapabilities.VipMigrationFeature],
                 Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
             });
