@@ -15,10 +15,11 @@ NETWORKS = {"earlier": (8080, []), "masqueraded": (8081, []), "kept": (8082, ["-
 
 def remove_return_path(namespace: str) -> None:
     """Also removes the rule that 0.4 has added to the forward chain."""
-    rules = measure.inside(namespace, "nft -a list chain inet overlaynet-egress forward")
+    shell = ["ip", "netns", "exec", namespace, "sh", "-ec"]
+    rules = subprocess.check_output([*shell, "nft -a list chain inet overlaynet-egress forward"], text=True)
     first = re.findall(r"stays in the network.*# handle (\d+)", rules)[0]
-    measure.inside(namespace, "nft delete table inet overlaynet-return && nft delete table netdev overlaynet-return"
-                   f" && ip rule del pref 90 && nft delete rule inet overlaynet-egress forward handle {first}")
+    subprocess.run([*shell, "nft delete table inet overlaynet-return; nft delete table netdev overlaynet-return; ip rule del pref 90;"
+                    f" nft delete rule inet overlaynet-egress forward handle {first}"], check=True)
 
 
 def microseconds(cluster: measure.Cluster, load: str, kind: str, port: int) -> float:
@@ -38,12 +39,13 @@ def main() -> None:
             backend = cluster.container(name)
             holder.cli("attach", "--network", name, "--service", name, "--netns", backend, "--name", f"{name}1")
             cluster.spawn(backend, f"taskset -c 0 {load} server 0.0.0.0 80")
-        measure.until("all answer", lambda: all(microseconds(cluster, load, "req", port) for port, _ in NETWORKS.values()))
+        if not any(all(microseconds(cluster, load, "req", port) for port, _ in NETWORKS.values()) for _ in range(100)):
+            sys.exit("bench: a port does not answer")
         try:
             for node in cluster.nodes:
                 os.kill(node.pid, signal.SIGSTOP)
             for node_id in cluster.ids.values():
-                remove_return_path(f"/run/netns/on-{node_id[:6]}-earlier")
+                remove_return_path(f"on-{node_id[:6]}-earlier")
             rounds = {what: [{name: microseconds(cluster, load, kind, port) for name, (port, _) in NETWORKS.items()} for _ in range(ROUNDS)]
                       for what, kind in (("request", "req"), ("connection", "conn"))}
         finally:
