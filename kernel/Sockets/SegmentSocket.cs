@@ -33,9 +33,6 @@ public sealed class SegmentSocket : IDisposable
                 _tap.SetRawSocketOption(Libc.SOL_SOCKET, Libc.SO_ATTACH_FILTER, MemoryMarshal.AsBytes(program));
             }
             Set(_tap, Libc.SO_RCVBUFFORCE, BufferBytes);
-            // What has arrived before the filter was there.
-            while (_tap.Poll(TimeSpan.Zero, SelectMode.SelectRead))
-                _tap.Receive(new byte[1]);
             foreach (var family in _sources.Select(source => source.AddressFamily).Distinct())
             {
                 var sender = _senders[family] = new Socket(family, SocketType.Raw, ProtocolType.Raw) { Blocking = false };
