@@ -49,8 +49,9 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
             return null;
         var swarmLinks = Container.Links.Where(link => link.IsOfSwarm).Select(link => (link.Address, link.Subnet.PrefixLength)).ToList();
         List<(IPAddress, int)> otherAddresses = [.. AddressesOf(otherLinks), .. swarmLinks];
-        // Some fixes of CVE-2024-29018, such as Debian 12's, make Docker fail every query that it would forward from an internal network.
-        List<IPAddress> servers = [DockerDns.Resolver, .. Container.IsInternal ? Container.InternalServers.Where(HostIPv6.IsUsable) : []];
+        // Some fixes of CVE-2024-29018, such as Debian 12's, make Docker forward no query while it knows no gateway of the container:
+        // on an internal network, and after the network that gave it the gateway has been disconnected.
+        List<IPAddress> servers = [DockerDns.Resolver, .. Container.DockerServers.Where(HostIPv6.IsUsable)];
         var upstreams = Container switch
         {
             { HasOwnUpstreams: true } => ClientUpstreams.Own,

@@ -20,8 +20,8 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
     /// <summary>An endpoint label with those <c>--dns</c> servers of a podman container that queries can be relayed to.</summary>
     public const string ServersLabel = "overlaynet.podman.dns";
 
-    /// <summary>The same for a Docker container's endpoint on an internal network.</summary>
-    public const string InternalServersLabel = "overlaynet.docker.dns-servers";
+    /// <summary>The same for a Docker container.</summary>
+    public const string DockerServersLabel = "overlaynet.docker.dns-servers";
 
     /// <summary>False: it was attached by its process ID, and only its namespace shows whether Docker runs it.</summary>
     public bool IsAttachedByDocker { get; init; }
@@ -47,8 +47,8 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
     /// <summary>From <see cref="ServersLabel"/>.</summary>
     public IReadOnlyList<IPAddress> OwnServers { get; init; } = [];
 
-    /// <summary>From <see cref="InternalServersLabel"/>.</summary>
-    public IReadOnlyList<IPAddress> InternalServers { get; init; } = [];
+    /// <summary>From <see cref="DockerServersLabel"/>.</summary>
+    public IReadOnlyList<IPAddress> DockerServers { get; init; } = [];
 
     /// <summary>Its addresses while podman's API has yet to report its <c>--dns</c>, which netavark does not pass to plugins.</summary>
     public IReadOnlyList<IPAddress> UninspectedAddresses { get; init; } = [];
@@ -78,7 +78,7 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
             IsAttachedByDocker = docker is not null,
             MayHaveDockerResolver = all.Exists(MayBeDockers),
             OwnServers = AddressesIn(all, ServersLabel),
-            InternalServers = AddressesIn(all, InternalServersLabel),
+            DockerServers = AddressesIn(all, DockerServersLabel),
             UninspectedAddresses = upstreams is not null ? [] : [.. all
                 .Where(one => one.Labels.ContainsKey(RuntimeLabels.NetavarkContainer) && RuntimeStates.Of(one) == RuntimeState.Starting)
                 .SelectMany(Reserves.AddressesOf)],
@@ -91,7 +91,7 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
 
     public bool Equals(RedirectedContainer? other) => other is not null && Links.SequenceEqual(other.Links)
         && BridgeAddresses.SequenceEqual(other.BridgeAddresses) && OwnServers.SequenceEqual(other.OwnServers)
-        && InternalServers.SequenceEqual(other.InternalServers)
+        && DockerServers.SequenceEqual(other.DockerServers)
         && (Netns, NetnsIdentity, IsAttachedByDocker, IsInternal, HasOwnUpstreams, HasHostUpstreams)
         == (other.Netns, other.NetnsIdentity, other.IsAttachedByDocker, other.IsInternal, other.HasOwnUpstreams, other.HasHostUpstreams);
 

@@ -404,6 +404,19 @@ public abstract class DockerDnsScenarios : IDisposable
     }
 
     [Fact]
+    public void A_container_keeps_its_own_name_server_when_its_first_network_is_disconnected()
+    {
+        using var own = NameServer(_cluster.Cluster.Outside, PrivateServer, PrivateAnswer);
+        _cluster.CreateNetwork($"{_network}-next");
+        Start("client", "--dns", PrivateServer);
+        _host.Run("network", "connect", $"{_network}-next", "client");
+
+        _host.Run("network", "disconnect", _network, "client");
+
+        Wait.Until("it resolves an outside name", () => Dig("client", "www.example") is [PrivateAnswer]);
+    }
+
+    [Fact]
     public void A_container_without_the_redirect_is_reported_and_gets_it()
     {
         _host.Run("run", "-d", "--name", "client", "--network", _network, "--network-alias", "api", "--label", "overlaynet.service=api",

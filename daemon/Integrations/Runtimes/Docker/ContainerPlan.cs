@@ -98,9 +98,8 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
                 : RedirectedContainer.DefaultUpstreams;
         if (attached.IsFromPodmanPlugin && RelayedNameServers() is [_, ..] servers)
             labels[RedirectedContainer.ServersLabel] = string.Join(',', servers);
-        if (attached.Docker is not null && snapshot.Networks.GetValueOrDefault(attached.Endpoint.NetworkId) is { Internal: true }
-            && RelayedNameServers() is [_, ..] inside)
-            labels[RedirectedContainer.InternalServersLabel] = string.Join(',', inside);
+        if (attached.Docker is not null && RelayedNameServers() is [_, ..] given)
+            labels[RedirectedContainer.DockerServersLabel] = string.Join(',', given);
         return labels.ToHashSet().SetEquals(attached.Endpoint.Labels) ? null : labels;
     }
 
