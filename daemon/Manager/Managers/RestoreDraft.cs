@@ -19,6 +19,7 @@ internal sealed class RestoreDraft
     {
         (_content, State, NowUnixMs) = (backup.Content.ToDictionary(put => put.Key), backup.ToState(), now.ToUnixTimeMilliseconds());
         (Source, Backup, Present, Stored, Self) = (backup, State.Snapshot, present, stored, self);
+        IsDiverged = isDiverged;
         IsBackupNewer = isDiverged || Backup.Position.IsAfter(present.Position);
         IsFromEarlierRelease = backup.Header.Trust is null;
         var hasDiverged = backup.Header.History is { } history && stored?.Header.History?.Contradicts(history.End) == true;
@@ -54,6 +55,9 @@ internal sealed class RestoreDraft
     public bool KeepsStoredSecrets => Stored is not null && StartOfAuthority(Stored) >= StartOfAuthority(Source);
 
     public bool IsAuthorityRotated => Stored?.Authority.CertificatePem != Source.Authority.CertificatePem;
+
+    /// <summary>The backup is the diverged copy of a node that has joined the present managers.</summary>
+    public bool IsDiverged { get; }
 
     /// <summary>The backup has the higher position, because the present registry is lagging or was rolled back.</summary>
     public bool IsBackupNewer { get; }

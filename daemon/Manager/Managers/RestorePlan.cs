@@ -1,6 +1,8 @@
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Daemon.Security;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -83,6 +85,11 @@ internal sealed class RestorePlan
     /// <summary>The newer CA stays, and the join tokens go with it.</summary>
     private static void MergeAuthority(RestoreDraft restore)
     {
+        if (restore is { KeepsStoredSecrets: false, IsDiverged: true, IsAuthorityRotated: true })
+        {
+            RotateToTakenAuthority(restore);
+            return;
+        }
         if (!restore.KeepsStoredSecrets)
         {
             restore.Note("the CA and the join tokens are those in the backup, so tokens that were revoked since work again; " +
@@ -94,5 +101,21 @@ internal sealed class RestorePlan
         restore.Apply(new Transaction { Puts = [.. secrets] });
         if (restore.IsAuthorityRotated)
             restore.Note("the CA was rotated after the backup; the new CA stays");
+    }
+
+    /// <summary>The nodes have certificates of the present CA, so replacing it in one step would cut them off from each other.</summary>
+    private static void RotateToTakenAuthority(RestoreDraft restore)
+    {
+        var (stored, taken) = (restore.Stored!, restore.Source.Authority);
+        var rotating = stored.Authority with { NextCertificatePem = taken.CertificatePem, NextKeyPem = taken.KeyPem };
+        restore.Apply(new Transaction
+        {
+            Puts =
+            [
+                new(Keys.CertificateAuthority, JsonSerializer.SerializeToUtf8Bytes(rotating, SecretsJson.Default.AuthorityRecord)),
+                .. stored.Content.Where(put => put.Key == Keys.Tokens),
+            ],
+        });
+        restore.Note("a rotation to the newer CA begins, and revoked tokens may work until it replaces them; see 'overlaynet ca show'");
     }
 }

@@ -241,4 +241,28 @@ internal static class RollbackScenarios
         await s.RepairAsync(s[3], "join");
         await s.ConvergeAsync();
     }
+
+    [Cluster(3, 0)]
+    public static async Task Taking_a_store_with_a_newer_CA_locks_no_manager_out(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.DoAsync(s.Commands.RotateAuthorityAsync(s[1]));
+        await s.WaitAsync(60);
+        await s.CreateNetworkAsync(s[2]);
+        s.Faults.PowerOff(s[2]);
+        s.Faults.PowerOff(s[3]);
+        s.Faults.RollBack(s[1]);
+        await s.WaitAsync(30);
+        await s.DoAsync(s.Commands.RecoverAsync(s[1], ["node2", "node3"]));
+        s.Faults.Heal();
+        await s.WaitAsync(20);
+        await s.DoAsync(s.Commands.JoinAsync(s[2], s[1]));
+        await s.DoAsync(s.Commands.JoinAsync(s[3], s[1]));
+        await s.WaitAsync(20);
+
+        await s.DoAsync(s.Commands.ConvergeAsync(s[1], new() { Take = "node2" }));
+
+        await s.WaitAsync(30);
+        await s.ConvergeAsync();
+    }
 }
