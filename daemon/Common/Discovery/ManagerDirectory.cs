@@ -61,6 +61,8 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
     {
         _probed = [];
         Recent.Clear();
+        // The node keeps its old copy until those managers have its report, and that copy must not replace them.
+        _savedNodes = known().Nodes;
         Save((_book ?? new AddressBook()) with { Managers = managers });
     }
 
