@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
@@ -37,6 +38,10 @@ internal static class CachedCopy
         if (copy.Networks.Values.Where(network => !network.VniGiven).Select(network => network.Vni).DefaultIfEmpty().Max() is var last
             && last > stored.LastVni)
             draft.Mark(Keys.LastVni, Names.Text(last));
+        // The record of how the copy's generation began is lost, so a copy from any earlier one may have changes that it lacks.
+        if (copy.Incarnation > store.Header.Incarnation)
+            draft.Mark(Keys.Lineage, JsonSerializer.Serialize(
+                stored.Lineage.Then(new(copy.Incarnation, new(0, 0, new Dictionary<string, long>()))), RegistryJson.Default.Lineage));
 
         // The holders of floating VIPs have gone on renewing their leases in the store.
         var sets = copy.Vips.Values.Select(vip => vip.LeaseSet).ToList();

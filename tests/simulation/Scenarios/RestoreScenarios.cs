@@ -70,6 +70,39 @@ internal static class RestoreScenarios
         await s.UntilStatusAsync(s[1], "revoked ones may work again");
     }
 
+    [Cluster(1, 1)]
+    public static async Task The_restore_that_status_names_leaves_a_diverged_copy_to_the_operator(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.CreateNetworkAsync(s[1]);
+        s.Faults.RollBack(s[1]);
+        await s.UntilStatusAsync(s[1], "has diverged");
+        await s.WaitAsync(3);
+        s.Faults.LoseStore(s[1]);
+
+        await s.DoAsync(s.Commands.RestoreAsync(s[1], new() { File = s.Commands.Backup!, Force = true, KeepNewer = true }));
+
+        await s.UntilStatusAsync(s[1], "only node2 has network net1");
+        await s.ChooseAsync(s[1], take: s[2]);
+    }
+
+    [Cluster(1, 2)]
+    public static async Task A_node_remembers_the_manager_that_it_has_joined_until_it_has_that_ones_registry(Script s)
+    {
+        s.Faults.Destroy(s[3]);
+        await s.DoAsync(s.Commands.RemoveNodeAsync(s[1], "node3"));
+        await s.WaitAsync(3);
+        s.Faults.Destroy(s[1]);
+        s.Faults.Reboot(s[2]);
+        await s.DoAsync(s.RestoreAsync(s[3]));
+        await s.DoAsync(s.Commands.RemoveNodeAsync(s[3], "node1"));
+        await s.WaitAsync(10);
+
+        await s.DoAsync(s.Commands.JoinAsync(s[2], s[3]));
+
+        await s.ConvergeAsync();
+    }
+
     [Cluster(3, 0)]
     public static Task The_other_managers_wait_for_one_that_loses_power_right_after_its_restore(Script s) =>
         FailAfterRestoreAsync(s, s.Faults.PowerOff);
