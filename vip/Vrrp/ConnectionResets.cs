@@ -109,10 +109,12 @@ internal sealed class ConnectionResets : IDisposable
     private IEnumerable<Connection> Translated()
     {
         using var conntrack = Conntrack.Open();
-        var flows = conntrack.List().FindAll(flow => flow is { Original.Protocol: VipPort.Tcp, HasReply: true, IsLive: true }
-            && _addresses.Contains(flow.Original.Destination));
+        var live = conntrack.List().FindAll(flow => flow is { Original.Protocol: VipPort.Tcp, HasReply: true, IsLive: true });
+        var flows = live.FindAll(flow => _addresses.Contains(flow.Original.Destination));
         // Conntrack would not translate the ACK, and a firewall might drop it as invalid.
-        conntrack.AcceptAnyWindow(flows);
+        // A connection to an external backend crosses this host a second time, from the balancer.
+        var balancers = flows.Select(flow => flow.Reply.Source).ToHashSet();
+        conntrack.AcceptAnyWindow([.. flows.Union(live.Where(flow => balancers.Contains(flow.Original.Source)))]);
         return flows.Select(flow => flow.Original)
             .Select(one => (new IPEndPoint(one.Destination, one.DestinationPort), new IPEndPoint(one.Source, one.SourcePort)));
     }

@@ -30,10 +30,23 @@ public sealed class ConnectionResetTests : IDisposable
 
         _lab.Do(move);
 
-        Assert.All(sockets, socket =>
-            Assert.Equal(SocketError.ConnectionReset, Assert.Throws<SocketException>(() => socket.Receive(new byte[1])).SocketErrorCode));
+        Assert.All(sockets, AssertIsReset);
         Assert.Empty(Commands.In(backend.Netns, "ss", "-Htn", "state", "established").Succeeded().Text);
         Assert.Equal("node1", Ask(unrelated)[0]);
+    }
+
+    [Fact]
+    public void Silent_clients_of_external_backends_are_reset()
+    {
+        using var server = ServeOnHost(Outside, "web1", "81");
+        _lab.Do($"service create --network app --port 80 --backend {Cluster.OutsideAddress}:81 --backend [2001:db8:51::1]:81 web");
+        Float("fenced");
+        var sockets = Forwarded.Select(to => _lab.Open(Outside, to)).ToList();
+        Assert.All(sockets, socket => Assert.Equal("web1", Ask(socket)[0]));
+
+        _lab.Do("vip move front node2");
+
+        Assert.All(sockets, AssertIsReset);
     }
 
     [Fact]
@@ -68,14 +81,22 @@ public sealed class ConnectionResetTests : IDisposable
         Assert.False(socket.Poll(TimeSpan.FromMilliseconds(500), SelectMode.SelectRead));
     }
 
+    private static void AssertIsReset(Socket socket) =>
+        Assert.Equal(SocketError.ConnectionReset, Assert.Throws<SocketException>(() => socket.Receive(new byte[1])).SocketErrorCode);
+
     private Container Create(string mode)
     {
         _lab.Do("service create --network app --keep-client-address --port 80 web");
+        var backend = _lab.Backend("web1", _lab.Two, "web");
+        Float(mode);
+        return backend;
+    }
+
+    private void Float(string mode)
+    {
         _lab.Do($"vip create --mode {mode} --address {VipBed.Vip4}/24 --address {VipBed.Vip6}/64 --interface eth0 --vrid 65 " +
             "--advert 300 --priority node1=150 --priority node2=100 --service web --port 80 front");
-        var backend = _lab.Backend("web1", _lab.Two, "web");
         Wait.Until("node1 holds it", () => VipBed.Has(_lab.One) && VipBed.Has(_lab.One, VipBed.Vip6) && !VipBed.Has(_lab.Two));
         Array.ForEach(Forwarded, to => _lab.Reaches(Outside, to, "web1"));
-        return backend;
     }
 }
