@@ -52,8 +52,7 @@ internal static class RuleParts
         e.Meta(NfMeta.Protocol, 0).Compare(NfCompare.Equal, 0, [(byte)(type >> 8), (byte)type]);
 
     /// <summary>In an inet table.</summary>
-    internal static NfExpressions Family(this NfExpressions e, bool ipv6) =>
-        e.Meta(NfMeta.NfProtocol, 0).Compare(NfCompare.Equal, 0, [(byte)(ipv6 ? NfFamily.IPv6 : NfFamily.IPv4)]);
+    internal static NfExpressions Family(this NfExpressions e, bool ipv6) => e.MatchFamily(ipv6 ? NfFamily.IPv6 : NfFamily.IPv4);
 
     /// <inheritdoc cref="Family"/>
     internal static NfExpressions From(this NfExpressions e, IPNetwork range) => e.Family(range.BaseAddress.IsIPv6()).MatchSource(range);

@@ -288,6 +288,9 @@ public sealed class NfExpressions
     /// <summary>Goes on for one transport protocol (IPPROTO_*). Uses register 0.</summary>
     public NfExpressions MatchL4Protocol(byte protocol) => Meta(NfMeta.L4Protocol, 0).Compare(NfCompare.Equal, 0, [protocol]);
 
+    /// <summary>meta nfproto FAMILY</summary>
+    public NfExpressions MatchFamily(NfFamily family) => Meta(NfMeta.NfProtocol, 0).Compare(NfCompare.Equal, 0, [(byte)family]);
+
     /// <summary>Goes on for one destination port (host byte order here) of the transport header. Uses register 0.</summary>
     public NfExpressions MatchDestinationPort(ushort port) =>
         Payload(NfPayloadBase.Transport, 2, 2, 0).Compare(NfCompare.Equal, 0, [(byte)(port >> 8), (byte)port]);

@@ -267,8 +267,7 @@ public sealed class NftGate : IFenceGate
     private static void Jump(ref NfTablesBatch batch, NfTable table, string chain, NfExpressions match) =>
         batch.AddRule(table, chain, match.Verdict(NfVerdict.Jump(Lease)));
 
-    private static NfExpressions Family(NfFamily family) =>
-        new NfExpressions().Meta(NfMeta.NfProtocol, 0).Compare(NfCompare.Equal, 0, [(byte)family]);
+    private static NfExpressions Family(NfFamily family) => new NfExpressions().MatchFamily(family);
 
     private static NfExpressions ToThisNode(NfExpressions match) =>
         match.Fib(NfFibFlags.Destination, NfFibResult.AddressType, 0).Compare(NfCompare.Equal, 0, BitConverter.GetBytes(RtnLocal));

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using static OverlayNet.Vip.Ingress.IngressTables;
 using NamedRule = (string Comment, OverlayNet.Kernel.Netlink.NfExpressions Expressions);
 
 namespace OverlayNet.Vip.Ingress;
@@ -82,15 +83,14 @@ internal sealed class ClientAddressTable
         foreach (var transit in transitRanges.Where(range => IsIPv6(range.BaseAddress) == ipv6))
             rule.MatchSource(transit, inverted: true);
         return ("keep the client's address", LoadDestination(rule, ipv6).Lookup(Of(Masqueraded, ipv6), 0, inverted: true)
-            .Payload(NfPayloadBase.Network, ipv6 ? 8 : 12, ipv6 ? 16 : 4, 0).SourceNat(IngressTables.FamilyOf(inside), 0));
+            .Payload(NfPayloadBase.Network, ipv6 ? 8 : 12, ipv6 ? 16 : 4, 0).SourceNat(FamilyOf(inside), 0));
     }
 
     private NamedRule MasqueradeUdp(bool ipv6) => ("would answer from another network",
         LoadDestination(Family(ipv6).MatchInputInterface(_network.IngressLink).MatchL4Protocol(VipPort.Udp), ipv6)
             .Lookup(Of(Misrouted, ipv6), 0).Masquerade());
 
-    private static NfExpressions Family(bool ipv6) =>
-        new NfExpressions().Meta(NfMeta.NfProtocol, 0).Compare(NfCompare.Equal, 0, [(byte)(ipv6 ? NfFamily.IPv6 : NfFamily.IPv4)]);
+    private static NfExpressions Family(bool ipv6) => new NfExpressions().MatchFamily(ipv6 ? NfFamily.IPv6 : NfFamily.IPv4);
 
     private static NfExpressions LoadDestination(NfExpressions rule, bool ipv6) =>
         rule.Payload(NfPayloadBase.Network, ipv6 ? 24 : 16, ipv6 ? 16 : 4, 0);
@@ -103,6 +103,4 @@ internal sealed class ClientAddressTable
     private static string Of(string set, bool ipv6) => set + (ipv6 ? "6" : "4");
 
     private static bool IsIPv6(IPAddress address) => address.AddressFamily == AddressFamily.InterNetworkV6;
-
-    private static byte[] Octets(int port) => [(byte)(port >> 8), (byte)port];
 }

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Net;
 using OverlayNet.Kernel.Netlink;
+using static OverlayNet.Vip.Ingress.IngressTables;
 
 namespace OverlayNet.Vip.Ingress;
 
@@ -40,7 +41,7 @@ internal sealed class ContainerPortTables(NfFamily family, IngressHost host)
     internal NfFamily Family => family;
 
     /// <summary>With the prefix of the services' tables, so that a stale copy is removed like theirs.</summary>
-    internal NfTable HostName { get; } = new(family, IngressTables.TablePrefix + host.Owner);
+    internal NfTable HostName { get; } = new(family, TablePrefix + host.Owner);
 
     internal NfTable NetworkName { get; } = new(family, "overlaynet-container-ports");
 
@@ -111,7 +112,7 @@ internal sealed class ContainerPortTables(NfFamily family, IngressHost host)
             {
                 table = table.With(
                     NfChain.Base($"{name}-{(early ? "early" : "late")}", "nat", hook,
-                        early ? IngressTables.ContainerPriority : NfPriority.DestinationNat + 1),
+                        early ? ContainerPriority : NfPriority.DestinationNat + 1),
                 [
                     // NAT comes before the kernel drops packets for 127.0.0.1 that a neighbour has sent.
                     .. hook == NfHook.PreRouting ? new[] { ("loopback is local", Skip(Match().MatchDestination(_loopback))) } : [],
@@ -205,6 +206,4 @@ internal sealed class ContainerPortTables(NfFamily family, IngressHost host)
     // Each field of a concatenation is padded to four bytes.
     private static byte[] Key(IPAddress? address, byte protocol, ushort port) =>
         [.. address?.GetAddressBytes() ?? [], protocol, 0, 0, 0, .. Octets(port), 0, 0];
-
-    private static byte[] Octets(ushort port) => [(byte)(port >> 8), (byte)port];
 }

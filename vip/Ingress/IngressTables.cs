@@ -173,5 +173,5 @@ internal sealed class IngressTables(IngressHost host, HostSockets sockets, IPAdd
 
     private static string AllowChain(VipService service) => $"allow-{service.Id}";
 
-    private static byte[] Octets(int port) => [(byte)(port >> 8), (byte)port];
+    internal static byte[] Octets(int port) => [(byte)(port >> 8), (byte)port];
 }

@@ -55,7 +55,7 @@ public sealed class AcceptFilter(string node)
     {
         var address = filtered.Address;
         var rule = address.IsIPv6LinkLocal ? new NfExpressions().MatchInputInterface(filtered.Interface) : new NfExpressions();
-        return rule.Meta(NfMeta.NfProtocol, 0).Compare(NfCompare.Equal, 0, [(byte)IngressTables.FamilyOf(address)])
+        return rule.MatchFamily(IngressTables.FamilyOf(address))
             .MatchDestination(NetworkPrefix.Only(address)).Counter().Verdict(NfVerdict.Drop);
     }
 }
