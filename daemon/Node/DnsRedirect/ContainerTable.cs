@@ -24,10 +24,19 @@ internal sealed class ContainerTable(RedirectedContainer container, IReadOnlyLis
     private const string ChooseChain = "choose-network";
     private static readonly IPNetwork Loopback = IPNetwork.Parse("127.0.0.0/8");
 
+    /// <summary>
+    /// The table without the redirect. The redirect needs route_localnet, which would let neighbours reach what listens on the
+    /// container's loopback addresses.
+    /// </summary>
+    public static OwnedTable GuardOnly { get; } = new OwnedTable(Table).With(
+        NfChain.Base("loopback-guard", "filter", NfHook.PreRouting, NfPriority.Raw),
+        ("to loopback from outside", FromOutside().MatchDestination(Loopback).Verdict(NfVerdict.Drop)),
+        ("from loopback from outside", FromOutside().MatchSource(Loopback).Verdict(NfVerdict.Drop)));
+
     /// <param name="checksLinks">False for a namespace that a user namespace owns, where newer kernels do not let rules write packets.</param>
     public OwnedTable Build(bool checksLinks)
     {
-        return new OwnedTable(Table)
+        return GuardOnly
             .With(new NfChain(ChooseChain), checksLinks
                 ? [.. container.Links.Select(RedirectIfUp), ("no network is up", SetDestination(new NfExpressions(), DockerDns.Resolver))]
                 : [("redirect", Redirect(new NfExpressions(), container.Links.OrderBy(link => link.IsAttaching).First()))])
@@ -41,11 +50,7 @@ internal sealed class ContainerTable(RedirectedContainer container, IReadOnlyLis
                 from link in container.Links
                 from docker in dockerPorts
                 select ("returned while overlaynetd is down", To(docker.Protocol, DnsPorts.Redirected).MatchSource(Only(link.Gateway))
-                    .TranslateTo(DockerDns.Resolver, docker.Port)))
-            // The redirect needs route_localnet, which would let neighbours reach what listens on the container's loopback addresses.
-            .With(NfChain.Base("loopback-guard", "filter", NfHook.PreRouting, NfPriority.Raw),
-                ("to loopback from outside", FromOutside().MatchDestination(Loopback).Verdict(NfVerdict.Drop)),
-                ("from loopback from outside", FromOutside().MatchSource(Loopback).Verdict(NfVerdict.Drop)));
+                    .TranslateTo(DockerDns.Resolver, docker.Port)));
     }
 
     private static NfExpressions Redirect(NfExpressions e, RedirectLink link) => e.TranslateTo(link.Gateway, DnsPorts.Redirected);

@@ -27,17 +27,15 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
     public override bool Install(LingeringSocket nft) => Netns.Run(() =>
     {
         var table = new ContainerTable(Container, IsIsolated(OtherLinks().Exists(link => link.IsUp)) ? [] : ResolverPorts());
-        var written = nft.Use(Netns, kernel => Write(kernel, table));
-        // After the table, which guards it.
         if (Sysctl.Read(RouteLocalnet) == Off)
-            Sysctl.Write(RouteLocalnet, TurnedOnByUs);
-        return written;
+            SetRouteLocalnet(nft, TurnedOnByUs);
+        return nft.Use(Netns, kernel => Write(kernel, table));
     });
 
     public override void Remove(LingeringSocket nft) => Netns.Run(() =>
     {
         if (Sysctl.Read(RouteLocalnet) == TurnedOnByUs)
-            Sysctl.Write(RouteLocalnet, Off);
+            SetRouteLocalnet(nft, Off);
         nft.Use(Netns, kernel => OwnedTable.Remove(kernel, ContainerTable.Table));
     });
 
@@ -69,6 +67,13 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
 
     protected override bool Bypasses(TrackedFlow flow) =>
         flow.Reply.Source.Equals(DockerDns.Resolver) && !flow.Original.Source.Equals(ContainerTable.RelaySource);
+
+    /// <summary>The redirect loses queries while the setting is off, and the setting must not be on without the guard.</summary>
+    private void SetRouteLocalnet(LingeringSocket nft, string value)
+    {
+        nft.Use(Netns, ContainerTable.GuardOnly.Replace);
+        Sysctl.Write(RouteLocalnet, value);
+    }
 
     private static bool Write(NfTables kernel, ContainerTable table)
     {
