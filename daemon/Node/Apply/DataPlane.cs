@@ -129,6 +129,9 @@ internal sealed partial class DataPlane(
             ApplyVip(rest, vipBoth, vipNext);
             ApplyOverlay(rest, overlayBoth, overlayNext);
         }
+        // The overlay may just have moved a default route, which decides how the container's other networks publish its ports.
+        if (_applied is not null && VipPlanner.WithReattachedContainers(_applied.Vip, vipNext) is { IsEmpty: false } reattached)
+            ApplyVip(pass with { Whole = false, Scope = OverlayScope.Nothing with { Networks = reattached } }, vipNext, vipNext);
         _applied = new Applied(input, overlayNext, vipNext);
         Draining = CountDraining(vipNext);
         _troubledNetworks = [.. overlayNext.Networks.Select(network => network.Name).Where(pass.Troubled.Contains)];

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
@@ -103,6 +104,22 @@ public static class VipPlanner
             || (!ReferenceEquals(old, network)
                 && (network.Tasks.ExceptBy(old.Tasks.Select(task => task.EndpointId), task => task.EndpointId).Any()
                     || Adds(Differing(old, network).ToDictionary(service => service.Id), Differing(network, old)))));
+    }
+
+    /// <summary>The names of the networks that have kept a container which has joined or left another network.</summary>
+    public static ImmutableHashSet<string> WithReattachedContainers(VipConfig previous, VipConfig next)
+    {
+        var changed = Attachments(previous.Networks.Except<VipNetwork>(next.Networks, ReferenceEqualityComparer.Instance));
+        changed.SymmetricExceptWith(Attachments(next.Networks.Except<VipNetwork>(previous.Networks, ReferenceEqualityComparer.Instance)));
+        var containers = changed.Select(attachment => attachment.NetnsPath).ToHashSet();
+        return containers.Count == 0 ? [] :
+        [
+            .. Attachments(next.Networks).Where(kept => containers.Contains(kept.NetnsPath) && !changed.Contains(kept))
+                .Select(kept => kept.Network),
+        ];
+
+        static HashSet<(string Network, string NetnsPath)> Attachments(IEnumerable<VipNetwork> networks) =>
+            [.. networks.SelectMany(network => network.Tasks, (network, task) => (network.Name, task.NetnsPath))];
     }
 
     /// <summary>The services of one plan, less those that the other has at the same place: usually few are left.</summary>
