@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Docker;
@@ -33,6 +34,26 @@ public abstract class DockerNetworksScenarios(DockerCluster cluster)
             inbound.AssertAlive();
             inbound6.AssertAlive();
         }
+    }
+
+    [Fact]
+    public void A_backend_on_two_networks_sees_the_clients_address_through_either_node_and_network()
+    {
+        (string Name, int Port)[] services = [("k-first", 8461), ("k-second", 8462)];
+        foreach (var (name, port) in services)
+        {
+            cluster.CreateNetwork(name);
+            cluster.Manager.Cli("service", "create", "--network", name, "--keep-client-address", "--port", $"{port}:443", name);
+        }
+        Echo("kept", "--network", "name=k-first,driver-opt=overlaynet.service=k-first");
+        _one.Run("network", "connect", "--driver-opt", "overlaynet.service=k-second", "k-second", "kept");
+
+        var connections = services.SelectMany(_ => cluster.Hosts, (service, host) => Connect(host.Node.Address, service.Port)).ToList();
+
+        var clients = _one.Exec("kept", "netstat", "-tnW").Lines.Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+            .Where(columns => columns[^1] == "ESTABLISHED").Select(columns => columns[4].Split(':')[^2]);
+        Assert.Equal(connections.Select(_ => ServiceCluster.OutsideAddress), clients);
+        connections.ForEach(connection => connection.Dispose());
     }
 
     [Fact]
