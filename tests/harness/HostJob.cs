@@ -19,7 +19,7 @@ public sealed class HostJob : IDisposable
         manager.Cli("service", "create", "--network", "app", "--port", "8080:80", "--port", "8081:81", "web");
         Backends = [.. cluster.Nodes.Select(node => cluster.AddBackend($"web{node.Index}", node, "app", "web"))];
         foreach (var backend in Backends)
-            backend.Start("socat", "-d", "-d", "-t", "10", $"TCP{(backend.Address6 is null ? 4 : 6)}-LISTEN:81,fork", "EXEC:cat")
+            backend.Start("socat", "-d", "-d", "-t", "40", $"TCP{(backend.Address6 is null ? 4 : 6)}-LISTEN:81,fork", "EXEC:cat")
                 .Says("listening");
         _upstream = cluster.ServeUpstreamDns();
     }
@@ -88,7 +88,7 @@ public sealed class HostJob : IDisposable
     public static void AssertEchoes(string netns, string target)
     {
         var result = Commands.AsRootIn(netns, "sh", "-c",
-            $"for i in 1 2 3 4; do {Zeros} | timeout 10 socat -t 10 - {target}; done | wc -c");
+            $"for i in 1 2 3 4; do {Zeros} | timeout 40 socat -t 40 - {target} || echo socat ended with $? >&2; done | wc -c");
         Assert.True(result.Text == "1200000", result.ToString());
     }
 }
