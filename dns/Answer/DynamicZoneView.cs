@@ -9,7 +9,7 @@ namespace OverlayNet.Dns.Answer;
 /// <param name="isOnlyZone">The listener serves nothing else, and shows every client the whole zone.</param>
 internal sealed class DynamicZoneView(IDynamicZone zone, DomainSet forwarded, bool isOnlyZone)
 {
-    private const int MaxPointer = 0x3fff, Pointer = 0xc000, Priority = 1;
+    private const int MaxPointer = 0x3fff, Pointer = 0xc000, Priority = 1, RecordHeadSize = 12;
 
     public ZoneInfo Info { get; } = new(zone.Domain, zone.Domain, negativeTtl: 0);
 
@@ -28,17 +28,20 @@ internal sealed class DynamicZoneView(IDynamicZone zone, DomainSet forwarded, bo
         return zone.Answer(new ZoneQuery([.. labels], type, networks, scope.InternalOnly));
     }
 
-    /// <summary>Appends the records that fit, and then as many of their targets' addresses as fit.</summary>
+    /// <summary>
+    /// Appends the first records that fit, in random order, and then as many of their targets' addresses as fit. They are always the
+    /// same ones, because a proxy replaces its servers whenever the set changes.
+    /// </summary>
     /// <param name="position">The end of the question; afterwards, of the records.</param>
     public static (int Answers, int Additionals) Write(IReadOnlyList<ZoneRecord> records, Span<byte> packet, ref int position)
     {
         var (writer, room, answers, additionals) = (new MessageWriter(), packet.Length - position, 0, 0);
         var targets = new Dictionary<string, (int At, IReadOnlyList<IPAddress> Addresses)>();
-        foreach (var record in records)
+        var left = room;
+        foreach (var (record, (type, data)) in records.Select(record => (record, Wire: Encode(record)))
+            .TakeWhile(one => (left -= RecordHeadSize + one.Wire.Data.Length) >= 0).Shuffle())
         {
-            var (type, data) = Encode(record);
-            if (!TryAdd(Header.Size, type, data))
-                break;
+            TryAdd(Header.Size, type, data);
             answers++;
             if (record is SrvRecord service)
                 targets.TryAdd(service.Target, (position + writer.Length - data.Length + (3 * sizeof(ushort)), service.Addresses));
@@ -64,7 +67,7 @@ internal sealed class DynamicZoneView(IDynamicZone zone, DomainSet forwarded, bo
         }
     }
 
-    private static (RrType, byte[]) Encode(ZoneRecord record) => record switch
+    private static (RrType Type, byte[] Data) Encode(ZoneRecord record) => record switch
     {
         AddressRecord(var address) => (TypeOf(address), address.GetAddressBytes()),
         SrvRecord(var target, var port, var weight, _) =>

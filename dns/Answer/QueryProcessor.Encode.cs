@@ -55,8 +55,7 @@ internal sealed unsafe partial class QueryProcessor
         {
             // Always the same records: a proxy replaces its servers whenever the set changes.
             count = fits;
-            if (_kind != ClientKind.HAProxy && !(_kind == ClientKind.Edns && Sockets?.Note(_client, SourcePort, Query) == true))
-                _flags1 |= Header.Tc;
+            MarkAddressesTruncated();
         }
 
         var wanted = isDrawn ? 1 : count;
@@ -76,6 +75,14 @@ internal sealed unsafe partial class QueryProcessor
         }
 
         _answers = wanted;
+    }
+
+    /// <summary>Except for HAProxy, which has no TCP and would discard the answer, and over TCP, where nothing larger is to be had.</summary>
+    private void MarkAddressesTruncated()
+    {
+        if (_limit <= DnsLimits.MaxUdp && _kind != ClientKind.HAProxy
+            && !(_kind == ClientKind.Edns && Sockets?.Note(_client, SourcePort, Query) == true))
+            _flags1 |= Header.Tc;
     }
 
     /// <summary>The first address is what most clients use, so it is drawn by weight; the others follow in turn.</summary>

@@ -185,8 +185,11 @@ internal sealed unsafe partial class QueryProcessor
             return Negative(rcode, zone.Info, query.LabelAt[query.Labels - 1]);
         Counters.Owned++;
         (_answers, _additionals) = DynamicZoneView.Write(records, new Span<byte>(_packet, _limit), ref _position);
-        // A TCP client has no better transport to retry with.
-        _flags1 |= (byte)(Header.Aa | (_answers < records.Count && _limit <= DnsLimits.MaxUdp ? Header.Tc : 0));
+        _flags1 |= Header.Aa;
+        if (_answers < records.Count && records[0] is AddressRecord)
+            MarkAddressesTruncated();
+        else if (_answers < records.Count && _limit <= DnsLimits.MaxUdp)
+            _flags1 |= Header.Tc;
         return true;
     }
 

@@ -17,6 +17,7 @@ public interface IDynamicZone
 /// <param name="IsInternal">The client can reach nothing but its networks.</param>
 public sealed record ZoneQuery(string[] Labels, RrType Type, IReadOnlyList<string>? Networks = null, bool IsInternal = false);
 
+/// <param name="Records">In the same order for each query: the first ones are sent if not all fit, and the server shuffles them.</param>
 public sealed record ZoneAnswer(Rcode Rcode, IReadOnlyList<ZoneRecord> Records);
 
 public closed record ZoneRecord;

@@ -201,6 +201,14 @@ public sealed class HostServiceTests(ITestOutputHelper output)
 
         Assert.Matches("flags: qr aa tc .* ANSWER: 29,", Dig("+noedns", "+ignore"));
         Assert.Matches("ANSWER: 40, AUTHORITY: 0, ADDITIONAL: 41", Dig("SRV"));
+        string[] asHAProxy = ["+bufsize=512", "+nocookie", "+ignore"];
+        Assert.Matches("flags: qr aa rd ra; .* ANSWER: 29,", Dig(asHAProxy));
+        Assert.All(["A", "SRV"], type =>
+        {
+            var answers = Enumerable.Range(0, 5).Select(_ => Dig([.. asHAProxy, "+short", type])).ToList();
+            Assert.Single(answers.DistinctBy(answer => string.Join(' ', answer.Split('\n').Order())));
+            Assert.NotEqual(1, answers.Distinct().Count());
+        });
         Wait.Until("the host name is resolved", () => agent.Dig("named.service.consul") == "127.0.0.1");
 
         using var other = BackgroundProcess.In(cluster.Outside, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv",
