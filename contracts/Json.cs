@@ -81,6 +81,8 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(StatusReport))]
 [JsonSerializable(typeof(HealthRecord))]
 [JsonSerializable(typeof(RegistrationChanges))]
+[JsonSerializable(typeof(List<CatalogTokenInfo>))]
+[JsonSerializable(typeof(CatalogTokenCreateRequest))]
 [JsonSerializable(typeof(HealthSummary))]
 [JsonSerializable(typeof(ProbeAnswer))]
 [JsonSerializable(typeof(PeerClock))]

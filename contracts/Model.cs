@@ -332,6 +332,9 @@ public sealed record Endpoint
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
 
+    /// <summary>The same for the endpoints that one container has on several networks, as far as the registry can tell.</summary>
+    public string ContainerKey() => Netns.Length > 0 ? $"{NodeId} {Netns}" : Id;
+
     /// <summary>Ids of the services that it serves, the first one first.</summary>
     public IEnumerable<string> Served() =>
         ServiceId is { } first ? FurtherServices.Select(further => further.ServiceId).Prepend(first) : [];

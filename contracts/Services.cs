@@ -144,6 +144,13 @@ public sealed record Service
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool KeepClientAddress { get; init; }
 
+    /// <summary>It is left out of the Consul catalog and the domain <c>consul</c>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Unlisted { get; init; }
+
+    /// <summary>The name that an operator has given it in the catalog; null: none. See <see cref="Catalog.NameOf"/>.</summary>
+    public string? CatalogName { get; init; }
+
     /// <summary>With fewer backends, the service is degraded; 0: any number will do.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int Replicas { get; init; }
@@ -211,6 +218,8 @@ public abstract record ServiceSpec
     public List<string>? AllowFrom { get; set; }
     public bool? PreferLocal { get; set; }
     public bool? KeepClientAddress { get; set; }
+    public bool? Unlisted { get; set; }
+    public string? CatalogName { get; set; }
     public int? Replicas { get; set; }
     public List<string>? Nodes { get; set; }
     public bool? ServeStarting { get; set; }

@@ -39,6 +39,7 @@ public sealed record RegistryChange
     public Reservation? Reservation { get; init; }
     public HealthRecord? Health { get; init; }
     public Registration? Registration { get; init; }
+    public CatalogToken? CatalogToken { get; init; }
 
     /// <summary>The kind of a deleted object, such as node, endpoint or vip-holder.</summary>
     public string? DeletedKind { get; init; }
@@ -72,6 +73,9 @@ public sealed record RegistrySnapshot
 
     /// <summary>Null: none.</summary>
     public IReadOnlyList<Registration>? Registrations { get; init; }
+
+    /// <summary>Null: none.</summary>
+    public IReadOnlyList<CatalogToken>? CatalogTokens { get; init; }
 
     /// <inheritdoc cref="WatchMessage.History"/>
     public string? History { get; init; }

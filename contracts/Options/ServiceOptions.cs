@@ -96,6 +96,12 @@ public static class ServiceOptions
             "Send clients to the healthy backends on their own node, and to other nodes only when there is none; --prefer-local=false " +
             "turns this off.")
             .Stored((Service service) => service.PreferLocal, (service, value) => service with { PreferLocal = value }),
+        new SpecOption("--unlisted", nameof(ServiceSpec.Unlisted), Switch,
+            "Leave the service out of the Consul catalog and the domain consul; --unlisted=false lists it again.")
+            .Stored((Service service) => service.Unlisted, (service, value) => service with { Unlisted = value }),
+        new SpecOption("--catalog-name", nameof(ServiceSpec.CatalogName), Text,
+            "Name of the service in the Consul catalog, which several services may share; '' means its own name.")
+        { ValueName = "NAME", Default = "its own name" }.Stored((Service service) => service.CatalogName ?? ""),
         new SpecOption("--replicas", nameof(ServiceSpec.Replicas), Number,
             "Number of backends to expect. With fewer for over a minute, the service is degraded. This starts no container; 0 turns it off.")
         { ValueName = "COUNT", Range = (0, MaxReplicas) }

@@ -101,6 +101,7 @@ internal static class CommandLine
             JoinCommand.Create(shell),
             LeaveCommand.Create(shell),
             TokenCommand.Create(shell),
+            CatalogTokenCommand.Create(shell),
             AuthorityCommand.Create(shell),
             shell.AcrossDataCentres(NodeCommands.Create(shell)),
             shell.AcrossDataCentres(NetworkCommands.Create(shell)),

@@ -1,12 +1,16 @@
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 
 namespace OverlayNet.Daemon.Http;
 
 /// <summary>Kestrel with nothing around it: no configuration files, no watchers, no default endpoints.</summary>
 internal static class WebHost
 {
-    public static WebApplication Build(ILoggerFactory loggers, Action<KestrelServerOptions> listen)
+    /// <param name="transport">Null: Kestrel opens its own sockets.</param>
+    public static WebApplication Build(ILoggerFactory loggers, Action<KestrelServerOptions> listen,
+        IConnectionListenerFactory? transport = null)
     {
         // A content root of our own: the default is the working directory, which the file watcher would walk when it is '/'.
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory });
@@ -15,6 +19,8 @@ internal static class WebHost
         builder.Services.AddRoutingCore();
         builder.Services.Configure<SocketTransportOptions>(LocalSocket.Configure);
         builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration();
+        if (transport is not null)
+            builder.Services.RemoveAll<IConnectionListenerFactory>().AddSingleton(transport);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.AddServerHeader = false;

@@ -16,7 +16,8 @@ internal static class ApplyRoutes
 
     private static async Task<ApplyReport> ApplyAsync(ApiCall call, ApplyRequest request)
     {
-        var report = await ClusterFileApplier.RunAsync(call.Registry, request, call.By, new PortCheck(call).RefuseHeld, call.Aborted);
+        var report = await call.WarnOfSharedNamesAsync(
+            () => ClusterFileApplier.RunAsync(call.Registry, request, call.By, new PortCheck(call).RefuseHeld, call.Aborted));
         var switched = report.Changes
             .Where(change => change is { Done: true, Before.Network.Encrypted: not true, After.Network.Encrypted: true })
             .Select(change => change.Name).ToHashSet();

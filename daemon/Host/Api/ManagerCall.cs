@@ -9,6 +9,9 @@ namespace OverlayNet.Daemon.Api;
 /// <summary>What the handlers of a manager's routes need beside the request itself.</summary>
 internal static class ManagerCall
 {
+    // Each is a header.
+    private const int MaxWarnings = 10;
+
     extension(ApiCall call)
     {
         public ManagerApiServices Manager => (ManagerApiServices)call.Services;
@@ -27,5 +30,15 @@ internal static class ManagerCall
 
         /// <exception cref="RegistryException">409: this node is a worker.</exception>
         public ManagerPart Part => call.Manager.Part ?? throw call.NotManager();
+
+        /// <summary>Makes a change, and warns if unrelated services share a name in the catalog because of it.</summary>
+        public async Task<T> WarnOfSharedNamesAsync<T>(Func<Task<T>> change)
+        {
+            var before = call.Registry.Current;
+            var result = await change();
+            foreach (var warning in CatalogRules.NewlyShared(before, call.Registry.Current).Take(MaxWarnings))
+                call.Warn(warning);
+            return result;
+        }
     }
 }

@@ -54,6 +54,7 @@ internal static class ManagerRoutes
         }).ForOwnNode(),
         AgentsApi.ChangeRegistrations.Answer(
             (call, changes) => call.Registry.Registrations.ChangeAsync(call.Route("id"), changes, call.By, call.Aborted)).ForOwnNode(),
+        .. CatalogTokenRoutes.All,
         .. VipRoutes.All,
         .. FederationRoutes.All,
         .. ApplyRoutes.All,
@@ -148,7 +149,7 @@ internal static class ManagerRoutes
     {
         await FederationRoutes.RefreshAsync(call, request.Import, request.Failover);
         new PortCheck(call).RefuseHeld(PortSpecs.Parse(request.Ports, request.PublishMode ?? default), []);
-        return await call.Registry.Services.CreateAsync(request, call.By, call.Aborted);
+        return await call.WarnOfSharedNamesAsync(() => call.Registry.Services.CreateAsync(request, call.By, call.Aborted));
     }
 
     private static async Task<Written<Service>> UpdateServiceAsync(ApiCall call, ServiceUpdateRequest request)
@@ -159,7 +160,8 @@ internal static class ManagerRoutes
             var before = FindService(call).Ports;
             new PortCheck(call).RefuseHeld(PortSpecs.Parse(request.Ports, before.FirstOrDefault()?.Mode ?? PublishMode.Ingress), before);
         }
-        return await call.Registry.Services.UpdateAsync(call.Route("ref"), call.Query("network"), request, call.By, call.Aborted);
+        return await call.WarnOfSharedNamesAsync(
+            () => call.Registry.Services.UpdateAsync(call.Route("ref"), call.Query("network"), request, call.By, call.Aborted));
     }
 
     private static async Task<List<Endpoint>> CollectGarbageAsync(ApiCall call)

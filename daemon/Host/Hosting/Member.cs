@@ -78,7 +78,7 @@ internal sealed partial class Member : IAsyncDisposable
         Integrations = new IntegrationsNode(Agent);
         Projects = new ProjectInventory(Agent.Follower, () => Docker?.Api, _nodeHttp);
         Reports = new MemberReports(this, options);
-        Consul = new ConsulRuntime(Integrations, options, time);
+        Consul = new ConsulRuntime(Integrations, options, time, loggers);
         Agent.Follower.Twin = () => Registry?.Current;
         Role = new MemberRole(options.State, _identity, Local, client, Agent.Heartbeat, loggers.CreateLogger<Member>());
         (Agent.Composer.Trust, Agent.Composer.StoreState) = (() => Role.Trust, () => Role.StoreState);

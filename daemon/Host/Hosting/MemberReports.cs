@@ -76,6 +76,7 @@ internal sealed class MemberReports
             ("withdrawals", _sync.PendingChanges),
             ("daemon.loops", LoopHealth.Examine),
             (ListenerFailure.Check.Id, () => listeners.Select(failure => failure.Finding)),
+            ("catalog", _member.Consul.Examine),
             ("docker", () => _member.Docker?.Examine(dockerPluginError) ?? []),
             ("podman", () => _member.Podman?.Examine() ?? []));
     }

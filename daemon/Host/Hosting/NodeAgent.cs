@@ -93,7 +93,7 @@ internal sealed class NodeAgent : IAsyncDisposable
         (TunnelKeys, var tunnel) = optional.OpenTunnelKeys(id);
         if (TunnelKeys is null || !HostIPv6.IsInKernel)
             PeerProber.Disable();
-        Features = [.. probed, .. inKernel, tunnel, .. KernelFeatures.OfBalancers(probed, _balancers)];
+        Features = [.. probed, .. inKernel, tunnel, .. KernelFeatures.OfBalancers(probed, _balancers), .. optional.Configured];
         optional.LogMissing(Features);
 
         Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, () => Composer!.Compose(), time, loggers.CreateLogger<Heartbeat>());

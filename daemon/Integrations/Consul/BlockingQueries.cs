@@ -44,7 +44,8 @@ internal sealed class BlockingQueries(TimeProvider time)
             call.Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         while (true)
         {
-            Task[] changes = route.IsConstant ? [] : [agent.Cluster.Changed, agent.PeerRoutes.Changed];
+            // Also for a constant answer: the next view refuses a token that has been revoked.
+            Task[] changes = [agent.Cluster.Changed, agent.PeerRoutes.Changed];
             var next = new ConsulView(call, route.IsLocal);
             if (next.Index != view.Index && route.Render(next) is var changed && !changed.Body.AsSpan().SequenceEqual(result.Body))
                 return (next, changed);

@@ -1,4 +1,5 @@
 using System.Net;
+using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Consul;
@@ -8,10 +9,24 @@ namespace OverlayNet.Daemon.Consul;
 /// <param name="HasToken">The node has a token, and the request has presented it.</param>
 internal sealed record ConsulCall(HttpContext Context, ConsulRuntime Runtime, string Argument, bool HasToken)
 {
+    /// <summary>The secret that it has presented, if it may only read.</summary>
+    public string? ReadOnlyToken { get; init; }
+
+    /// <summary>The network in which a container has connected; null: the request came to the host's listener.</summary>
+    public string? NetworkId { get; init; }
+
     public IPAddress? Caller => Context.Connection.RemoteIpAddress?.Unmapped();
 
     /// <summary>The caller may change host services.</summary>
     public bool IsTrusted => HasToken || (Caller is { } caller && IPAddress.IsLoopback(caller));
+
+    /// <exception cref="ConsulException">403: its token has been revoked since the request began.</exception>
+    public CatalogClient ClientIn(Snapshot snapshot)
+    {
+        var nodeId = Runtime.Agent.Cluster.NodeId;
+        var client = NetworkId is null ? new CatalogClient(nodeId) : CatalogClient.ContainerAt(snapshot, nodeId, NetworkId, Caller);
+        return ReadOnlyToken is null ? client : client with { Allowed = Runtime.Tokens.RequireReadOnly(ReadOnlyToken, snapshot).Networks };
+    }
 
     /// <returns>Null: the parameter is absent or empty.</returns>
     public string? Query(string name) => All(name).FirstOrDefault();

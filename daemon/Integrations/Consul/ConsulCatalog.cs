@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
@@ -10,14 +9,16 @@ namespace OverlayNet.Daemon.Consul;
 /// that a blocking query returns only after a real change.
 /// </summary>
 /// <param name="dc">A peer's name shows the services imported from it, under the names that they have there.</param>
+/// <param name="network">Shows only this network, also if the client cannot reach it.</param>
 internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string? network = null, IPeerRoutes? routes = null)
 {
-    // By the table of services, which snapshots share until a service changes.
-    private static readonly ConditionalWeakTable<object, ILookup<string, Service>> ServicesByName = [];
-
     private readonly ConsulEntries _entries = new(snapshot);
+    private readonly Dictionary<string, int?> _ranks = [];
+    private readonly Dictionary<string, Dictionary<(string Service, string Container), string>> _nearest = [];
     private readonly Peer? _peer = dc is null ? null : snapshot.PeerNamed(dc);
     private readonly string _dc = dc ?? snapshot.Nodes.Values.Select(node => node.Dc).Min(StringComparer.Ordinal) ?? "";
+
+    public CatalogClient Client { get; init; } = new();
 
     /// <summary>Only nodes with all of these, each as <c>KEY:VALUE</c>.</summary>
     public IReadOnlyList<string> NodeMeta { get; init; } = [];
@@ -130,37 +131,65 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
 
     private IEnumerable<Service> Named(string name) => _peer is not null
         ? snapshot.Services.Values.Where(service => NameOf(service).Equals(name, StringComparison.OrdinalIgnoreCase))
-        : ServicesByName.GetValue(snapshot.Services, _ => snapshot.Services.Values.ToLookup(NameOf, StringComparer.OrdinalIgnoreCase))[
-            name];
+        : CatalogRules.Listed(snapshot)[name];
 
-    private bool IsAsked(Service service) => IsAskedNetwork(service.NetworkId)
+    private bool IsAsked(Service service) => !service.Unlisted && IsAskedNetwork(service.NetworkId)
         && (_peer is null || (service.Peering is { Imported: true } && PeeringRules.Concerns(service, _peer.Name)));
 
+    /// <summary>A host gets every registration, because it may pass the address on, as Nomad's templates do.</summary>
     private bool IsAsked(Registration one) => one.ServiceId != Registration.NodeChecks && !RegisteredContainers.IsDetached(snapshot, one)
         && snapshot.Nodes.TryGetValue(one.NodeId, out var node) && IsAsked(node)
-        && IsAskedNetwork(snapshot.Endpoints.GetValueOrDefault(one.EndpointId ?? "")?.NetworkId ?? "");
+        && snapshot.Endpoints.GetValueOrDefault(one.EndpointId ?? "")?.NetworkId is var networkId && IsAskedNetwork(networkId ?? "")
+        && (Client.Networks is null || IsReached(networkId));
 
     private bool IsAsked(Node node) => (_peer is not null ? node.Id == _peer.Id : dc is null || node.Dc == dc) && HasMeta(node);
 
-    private bool IsAskedNetwork(string id) => network is null || snapshot.Networks.GetValueOrDefault(id)?.Name == network;
+    private bool IsAskedNetwork(string id) =>
+        snapshot.Networks.GetValueOrDefault(id) is var found && Client.MayRead(found) && (network is null || found?.Name == network);
+
+    /// <param name="networkId">Null: an address outside the overlay networks.</param>
+    private bool IsReached(string? networkId) =>
+        network is not null || (networkId is null ? !Client.IsInternal : RankOf(networkId) is not null);
+
+    private int? RankOf(string networkId) => _ranks.TryGetValue(networkId, out var known) ? known
+        : _ranks[networkId] = snapshot.Networks.TryGetValue(networkId, out var found) ? Client.RankOf(snapshot, found) : null;
 
     private bool HasMeta(Node node) => NodeMeta.All(wanted =>
         node.Labels.Any(label => $"{ConsulLabels.MetaKey(label.Key)}:{label.Value}" == (wanted.Contains(':') ? wanted : $"{wanted}:")));
 
     private string NameOf(Service service) => _peer is not null && service.Peering is { Remotes: [var remote] }
         ? remote.Export.Split('/')[1]
-        : service.Labels.GetValueOrDefault(ConsulLabels.Service) is { Length: > 0 } name ? name : service.Name;
+        : Catalog.NameOf(service);
 
-    /// <summary>The backends that no registration stands for.</summary>
+    /// <summary>The backends that the client can reach, and that neither a registration nor a nearer address stands for.</summary>
     private IEnumerable<ConsulInstance> InstancesOf(Service service)
     {
         if (!IsAsked(service))
             return [];
-        var registered = snapshot.RegistrationsNamed(service.Name).Select(one => RegisteredContainers.BackendOf(snapshot, one)?.Id)
-            .ToHashSet();
-        var backends = BackendsOf(service);
-        return ConsulInstances.Of(snapshot, backends, _dc).Where(instance => IsAsked(instance.Node)
-            && !registered.Contains(instance.Backend.Id) && !IsLeaving(instance.Backend) && !backends.IsAvoided(instance.Backend));
+        var registered = snapshot.RegistrationsNamed(service.Name).Select(one => RegisteredContainers.BackendOf(snapshot, one)?.Endpoint)
+            .OfType<Endpoint>().Where(endpoint => IsAskedNetwork(endpoint.NetworkId) && IsReached(endpoint.NetworkId))
+            .Select(endpoint => endpoint.ContainerKey()).ToHashSet();
+        var (backends, nearest) = (BackendsOf(service), NearestOf(NameOf(service)));
+        return
+            from instance in ConsulInstances.Of(snapshot, backends, _dc)
+            let backend = instance.Backend
+            let container = backend.Endpoint.ContainerKey()
+            where IsAsked(instance.Node) && IsReached(backend.Origin == BackendOrigin.External ? null : service.NetworkId)
+                && !registered.Contains(container) && nearest.GetValueOrDefault((service.Name, container), service.Id) == service.Id
+                && !IsLeaving(backend) && !backends.IsAvoided(backend)
+            select instance;
+    }
+
+    /// <summary>For the containers that serve under one name on several networks: the ID of the service that lists each.</summary>
+    private Dictionary<(string Service, string Container), string> NearestOf(string name)
+    {
+        if (_nearest.TryGetValue(name, out var known))
+            return known;
+        var services = Named(name).Where(service => IsAsked(service) && IsReached(service.NetworkId)).ToList();
+        return _nearest[name] = services.Count < 2 ? [] : services
+            .OrderBy(service => RankOf(service.NetworkId)).ThenBy(one => snapshot.Networks[one.NetworkId].Name, StringComparer.Ordinal)
+            .SelectMany(snapshot.EndpointsOf, (service, endpoint) => (Key: (service.Name, endpoint.ContainerKey()), service.Id))
+            .DistinctBy(entry => entry.Key).ToDictionary();
     }
 
     private ServiceBackends BackendsOf(Service service) => Reachability.Apply(snapshot, snapshot.BackendsOf(service, routes));

@@ -11,14 +11,14 @@ using SrvRecord = OverlayNet.Dns.SrvRecord;
 namespace OverlayNet.Daemon.Consul;
 
 /// <summary>Answers the names below <c>consul</c> from one snapshot's catalog. Thread-safe.</summary>
-internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null, ReachabilityTable? reachability = null)
+internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null, ReachabilityTable? reachability = null, string nodeId = "")
 {
     public const string Domain = "consul";
     private const int MaxFollowed = 32;
     private static readonly ZoneAnswer NoName = new(Rcode.NxDomain, []), NoData = new(Rcode.NoError, []);
 
     // Only names that have instances, so that clients cannot fill it.
-    private readonly ConcurrentDictionary<(string? Dc, string Name), List<ConsulEntry>> _instances = [];
+    private readonly ConcurrentDictionary<(string? Dc, string Name, string? Networks, bool IsInternal), List<ConsulEntry>> _instances = [];
 
     public bool IsFor(Snapshot other, IPeerRoutes? otherRoutes, ReachabilityTable table) =>
         other == snapshot && ReferenceEquals(otherRoutes, routes) && ReferenceEquals(table, reachability);
@@ -59,17 +59,18 @@ internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null, R
 
     private ZoneAnswer Service(ZoneQuery query, string? dc, string name, string tag, Dictionary<string, IPAddress[]> followed)
     {
-        var found = Instances(dc, name).Where(entry => entry.Checks.All(check => check.Status != RegisteredCheck.Critical)
-            && entry.Service.Weights.Passing > 0 && (tag.Length == 0 || entry.Service.Tags.Contains(tag, StringComparer.OrdinalIgnoreCase))
-            && (entry.Network is { } network ? query.Networks?.Contains(network) != false : !query.IsInternal)).Shuffle().ToList();
+        var found = Instances(query, dc, name).Where(entry => entry.Checks.All(check => check.Status != RegisteredCheck.Critical)
+            && entry.Service.Weights.Passing > 0 && (tag.Length == 0 || entry.Service.Tags.Contains(tag, StringComparer.OrdinalIgnoreCase)))
+            .ToList();
         if (found.Count == 0)
             return (name, tag) == (Domain, "") ? Addresses(query, snapshot.Managers.Where(node => node.State == NodeState.Ready)
                 .Select(node => node.Address)) : NoName;
         found = found.ConvertAll(entry => WithAddresses(entry, query, followed));
         if (query.Type == RrType.SRV)
             return new(Rcode.NoError, [.. found.Select(ToRecord).OfType<SrvRecord>().DistinctBy(one => (one.Target, one.Port))]);
-        return found.TrueForAll(entry => entry.Addresses.Count == 0) && ServiceRequest.IsHostName(found[0].Service.Address)
-            ? new(Rcode.NoError, [new AliasRecord(found[0].Service.Address)])
+        return found.TrueForAll(entry => entry.Addresses.Count == 0)
+            && found[Random.Shared.Next(found.Count)].Service.Address is var target && ServiceRequest.IsHostName(target)
+            ? new(Rcode.NoError, [new AliasRecord(target)])
             : Addresses(query, found.SelectMany(entry => entry.Addresses));
     }
 
@@ -87,11 +88,18 @@ internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null, R
         return entry with { Addresses = followed.GetValueOrDefault(name, []) };
     }
 
-    private List<ConsulEntry> Instances(string? dc, string name) => _instances.TryGetValue((dc, name), out var known) ? known
-        : new ConsulCatalog(snapshot, dc, null, routes) { Reachability = reachability ?? ReachabilityTable.Empty }
-            .Instances(name, [], onlyPassing: false) is [_, ..] found
-            ? _instances[(dc, name)] = found
-            : [];
+    private List<ConsulEntry> Instances(ZoneQuery query, string? dc, string name)
+    {
+        var key = (dc, name, query.Networks is null ? null : string.Join(' ', query.Networks), query.IsInternal);
+        if (_instances.TryGetValue(key, out var known))
+            return known;
+        var catalog = new ConsulCatalog(snapshot, dc, null, routes)
+        {
+            Client = new(nodeId) { Networks = query.Networks, IsInternal = query.IsInternal },
+            Reachability = reachability ?? ReachabilityTable.Empty,
+        };
+        return catalog.Instances(name, [], onlyPassing: false) is [_, ..] found ? _instances[key] = found : [];
+    }
 
     private static ZoneAnswer Addresses(ZoneQuery query, IEnumerable<IPAddress> addresses) => new(Rcode.NoError,
     [

@@ -66,7 +66,6 @@ internal sealed class ConsulEntries(Snapshot snapshot)
         return Entry(node, described, BackendChecks.Of(instance, name)) with
         {
             Addresses = [.. backend.Addresses.Where(address => backend.Serves(address.AddressFamily))],
-            Network = backend.Origin == BackendOrigin.External ? null : described.Namespace,
         };
     }
 
@@ -102,7 +101,6 @@ internal sealed class ConsulEntries(Snapshot snapshot)
         return Entry(node, described, BackendChecks.Of(snapshot, one, node, container, backend)) with
         {
             Addresses = [.. own, .. others.ExceptBy(own.Select(FamilyOf), FamilyOf)],
-            Network = container is null ? null : described.Namespace,
         };
     }
 

@@ -62,9 +62,6 @@ internal sealed record ConsulEntry(ConsulNode Node, ConsulService Service, IRead
 {
     /// <summary>What DNS gives for it.</summary>
     internal IReadOnlyList<IPAddress> Addresses { get; init; } = [];
-
-    /// <summary>The name of the overlay network in which its addresses are; null: they are outside.</summary>
-    internal string? Network { get; init; }
 }
 
 internal sealed record ConsulServiceHealth(string AggregatedStatus, ConsulService Service, IReadOnlyList<ConsulCheck> Checks);

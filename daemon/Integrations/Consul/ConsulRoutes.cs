@@ -18,7 +18,7 @@ internal static class ConsulRoutes
             ["v1", "session", ..] => "does not support sessions or locks",
             ["v1", "connect" or "config" or "discovery-chain", ..] or ["v1", _, "connect" or "ingress", ..] =>
                 "does not support Connect (Consul's service mesh)",
-            ["v1", "acl", ..] => "does not support ACLs; consul.tokenFile sets one token for all requests",
+            ["v1", "acl", ..] => "does not support ACLs; see consul.tokenFile and 'overlaynet catalog-token'",
             ["v1", "catalog", "register" or "deregister"] => "does not support writes to the catalog; use /v1/agent/service/register",
             ["v1", "query" or "event" or "operator" or "snapshot" or "coordinate", ..] => "does not support this part of Consul's API",
             _ => null,

@@ -1,13 +1,14 @@
 using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Registry;
 using OverlayNet.Dns;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Consul;
 
-/// <summary>What a member runs in place of a Consul agent: its registrations, their checks, and the optional DNS listener.</summary>
-internal sealed class ConsulRuntime(IConsulNode agent, DaemonOptions options, TimeProvider time)
+/// <summary>What a member runs in place of a Consul agent: its registrations, their checks, and listeners beside the host's.</summary>
+internal sealed class ConsulRuntime(IConsulNode agent, DaemonOptions options, TimeProvider time, ILoggerFactory loggers)
 {
     public IConsulNode Agent => agent;
     public TimeProvider Time => time;
@@ -15,6 +16,8 @@ internal sealed class ConsulRuntime(IConsulNode agent, DaemonOptions options, Ti
     public bool AllowsScripts => options.ConsulScriptChecks;
 
     public RegistrationStore Store { get; } = new(options.State, time);
+
+    public ConsulTokens Tokens { get; } = new(time);
 
     public CatalogSync Sync => field ??= new CatalogSync(agent, Store, time);
 
@@ -32,9 +35,18 @@ internal sealed class ConsulRuntime(IConsulNode agent, DaemonOptions options, Ti
             $"{Store.All.Values.Sum(one => one.Checks.Count(check => check.State.Status == RegisteredCheck.Critical))} critical checks",
     };
 
-    private string? Problem => options is { ConsulListen: not null, ConsulTokenFile: { } file } && ConsulToken.Read(file) is null
+    private string? Problem => options is { ConsulListen: not null, ConsulTokenFile: { } file } && ConsulTokens.Read(file) is null
         ? $"consul.tokenFile: {file} is missing, empty or unreadable, so every request is refused"
         : Sync.Problem is { } problem ? $"the catalog is not up to date: {problem}" : null;
+
+    public IEnumerable<Finding> Examine() =>
+    [
+        .. CatalogRules.SharedNames(agent.Cluster.Committed)
+            .Select(shared => DoctorChecks.CatalogSharedName.Found(shared.Name, shared.Message, null, shared.Remedy)),
+        .. Tokens.RevokedInUse.Select(name => DoctorChecks.CatalogRevokedToken.Found(name,
+            $"a client of this node's Consul API uses the revoked token {name}, and no longer learns of changes", null,
+            "give the client a token from 'overlaynet catalog-token create', or stop it")),
+    ];
 
     public void Start(LoopGroup loops)
     {
@@ -47,6 +59,7 @@ internal sealed class ConsulRuntime(IConsulNode agent, DaemonOptions options, Ti
         agent.Health.Reported += relay.FromBackend;
         // Also without the API: it removes what a restore brings back.
         loops.Start(Sync.Loop);
+        new ContainerApi(this, options.ResolverAddresses, loggers).Start(loops);
         if (options.ConsulListen is not null || !Store.All.IsEmpty)
             loops.Start(new CheckRunner(Store, () => agent.Cluster.Current, AllowsScripts, time).Watch(loops.Stopping), relay.Loop,
                 new HostNameResolver(Store, () => agent.Address, time).Loop, new ConsulExpiry(agent, Store, time).Loop);

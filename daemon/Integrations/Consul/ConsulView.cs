@@ -23,6 +23,7 @@ internal sealed class ConsulView
             Snapshot = Snapshot.WithRegistrations(agent.Cluster.NodeId, call.Runtime.Store.All.Values.Select(one => one.ToContract()));
         Catalog = new ConsulCatalog(Snapshot, dc, call.Query("ns") is var ns && ns is "default" or "*" ? null : ns, routes.Current)
         {
+            Client = call.ClientIn(Snapshot),
             NodeMeta = call.All("node-meta"),
         };
     }

@@ -16,7 +16,7 @@ internal sealed class ConsulZone(IClusterView cluster, Func<PeerRoutes> peerRout
     {
         var (snapshot, routes, table, names) = (cluster.Current, peerRoutes(), reachability(), _latest);
         if (names?.IsFor(snapshot, routes, table) != true)
-            _latest = names = new ConsulDns(snapshot, routes, table);
+            _latest = names = new ConsulDns(snapshot, routes, table, cluster.NodeId);
         var answer = new ZoneAnswer(Rcode.ServFail, []);
         Supervisor.Guard("consul dns", "", () => answer = names.Answer(query));
         return answer;

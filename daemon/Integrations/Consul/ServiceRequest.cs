@@ -27,7 +27,8 @@ internal static class ServiceRequest
         RefuseOthers(body, "", Unsupported);
         var address = Text(body, "Address") ?? "";
         var ip = address.Length == 0 ? caller : ParseAddress(address);
-        var container = ContainerAt(snapshot, nodeId, ip);
+        var named = ip is null && address.Length > 0 ? ContainerNamed(snapshot, nodeId, address, name, caller) : null;
+        var container = ContainerAt(snapshot, nodeId, ip ??= named);
         if (container is null)
             RefuseUnknown(body, "", Known);
         var weights = WithPlainNames(Fields(body, "Weights"));
@@ -80,6 +81,24 @@ internal static class ServiceRequest
         return !snapshot.Networks.Values.Any(one => one.Subnet4?.Contains(address) == true || one.Subnet6?.Contains(address) == true) ? null
             : throw Bad($"Address: {address} is on an overlay network, but no container on this node has it; " +
                 "attach the container first (overlaynet attach), then register it on the node where it runs");
+    }
+
+    /// <summary>The address of this node's container that has a host name, such as the one that Spring Cloud registers.</summary>
+    /// <returns>Null: no container has the name.</returns>
+    private static IPAddress? ContainerNamed(Snapshot snapshot, string nodeId, string hostName, string service, IPAddress? caller)
+    {
+        bool Is(string? name) => hostName.TrimEnd('.').Equals(name, StringComparison.OrdinalIgnoreCase);
+        if (Is("localhost") || Is(snapshot.Nodes.GetValueOrDefault(nodeId)?.Name))
+            return null;
+        var named = snapshot.BackendsOn(nodeId).Where(backend => Is(backend.Name) || backend.Endpoint.Aliases.Any(Is)).ToList();
+        var containers = named.ToLookup(backend => backend.Endpoint.ContainerKey());
+        if (named.Find(backend => backend.Addresses.Contains(caller)) is { } own)
+            named = [.. containers[own.Endpoint.ContainerKey()]];
+        else if (containers.Count > 1)
+            throw Bad($"Address: several containers on this node have the name '{hostName}'; register with the container's IP address");
+        return named.OrderBy(backend => snapshot.Networks[backend.Endpoint.NetworkId].Internal)
+            .ThenBy(backend => !snapshot.Named(Kinds.Service, service.ToLowerInvariant(), backend.Endpoint.NetworkId).Any())
+            .ThenBy(backend => snapshot.Networks[backend.Endpoint.NetworkId].Name, StringComparer.Ordinal).FirstOrDefault()?.Address;
     }
 
     private static string MetaKey(string key) => key.Length is > 0 and <= MaxMetaKey && ConsulLabels.MetaKey(key) == key ? key

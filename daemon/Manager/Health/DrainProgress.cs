@@ -9,13 +9,18 @@ internal static class DrainProgress
     // A node's count of open connections follows its acknowledgement, and may miss a short drain timeout.
     private const int FlowReportGraceMs = 5000;
 
+    // A proxy that reads the catalog connects to backends directly, and acknowledges nothing. Traefik applies a change within 2 s.
+    private const int CatalogGraceMs = 5000;
+
     /// <param name="revision">At which the endpoint last changed.</param>
     /// <param name="applied">Each node's applied revision, by name.</param>
     public static DrainReport Of(HealthInput input, Endpoint endpoint, long revision, Dictionary<string, long> applied)
     {
         var snapshot = input.Snapshot;
-        var timeoutSeconds = endpoint.Served().Max(id => snapshot.Services.GetValueOrDefault(id)?.DrainSeconds) ?? 0;
-        var overdueMs = input.NowUnixMs - endpoint.StateSinceUnixMs - (timeoutSeconds * 1000L);
+        var services = endpoint.Served().Select(snapshot.Services.GetValueOrDefault).OfType<Service>().ToList();
+        var drainedMs = input.NowUnixMs - endpoint.StateSinceUnixMs;
+        var overdueMs = drainedMs - (services.Max(service => (long?)service.DrainSeconds * 1000) ?? 0);
+        var awaitsProxies = drainedMs < CatalogGraceMs && services.Exists(service => !service.Unlisted) && CatalogRules.IsRead(snapshot);
         var nodes = snapshot.Nodes.Values
             .Where(node => node.State == NodeState.Ready && LocalNetworks.Builds(snapshot, node.Id, snapshot.Networks[endpoint.NetworkId]))
             .Select(node => (node.Name, IsApplied: applied.GetValueOrDefault(node.Name) >= revision, Report: input.Reports.Latest(node.Id)))
@@ -33,7 +38,7 @@ internal static class DrainProgress
             Flows = flows,
             DeadlinePassed = overdueMs >= 0,
             Done = !snapshot.BackendsOf(endpoint).Any(backend => backend is { IsHealthy: true, Weight: > 0 }) && (waiting.Count == 0
-                ? flows.Count == 0 || overdueMs >= 0
+                ? (flows.Count == 0 && !awaitsProxies) || overdueMs >= 0
                 : nodes.TrueForAll(node => node.IsApplied) && overdueMs >= FlowReportGraceMs),
         };
     }

@@ -32,6 +32,7 @@ internal static class CachedCopy
         PutAll(draft, copy.Vips.Values);
         PutAll(draft, copy.Reservations.Values);
         PutAll(draft, copy.Registrations.Values);
+        PutAll(draft, copy.CatalogTokens.Values);
         PutAll(draft, copy.Health.Values);
         foreach (var (key, owner) in IndexOf(copy))
             draft.Mark(key, owner);

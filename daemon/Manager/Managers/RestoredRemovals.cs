@@ -19,6 +19,7 @@ internal static class RestoredRemovals
         foreach (var service in restore.Backup.Services.Values)
             WithdrawExports(restore, service);
         RevokeTokens(restore);
+        KeepCatalogTokens(restore);
     }
 
     private static void RemoveNodes(RestoreDraft restore)
@@ -88,6 +89,21 @@ internal static class RestoredRemovals
             return;
         restore.Apply(draft => ExportPlans.Withdraw(draft, service, withdrawn));
         restore.Note($"the export of service {service.Name} to {string.Join(", ", withdrawn)} was withdrawn, and stays withdrawn");
+    }
+
+    /// <summary>The tokens of both sides stay, so that proxies keep their access. One that either side has revoked is revoked.</summary>
+    private static void KeepCatalogTokens(RestoreDraft restore)
+    {
+        var stored = restore.StoredUnder(Kinds.CatalogToken.Key(""))
+            .Select(put => JsonSerializer.Deserialize(put.Value.Span, Kinds.CatalogToken.Json)!);
+        foreach (var token in restore.Present.CatalogTokens.Values.Concat(stored))
+        {
+            var restored = restore.State.Snapshot.CatalogTokens.GetValueOrDefault(token.Id);
+            if (restored is null || token.Revoked)
+                restore.Apply(draft => draft.Put(token));
+            if (restored is not null && restored.Revoked != token.Revoked)
+                restore.NoteRemoval(token.Id, $"catalog token {token.Name} was revoked, and stays revoked");
+        }
     }
 
     private static void RevokeTokens(RestoreDraft restore)

@@ -36,6 +36,8 @@ public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
 
     public RegistrationRegistry Registrations => new(_core);
 
+    public CatalogTokenRegistry CatalogTokens => new(_core);
+
     public NodeReports Reports => new(_core, Heartbeats, Peers);
 
     internal RegistryHistory History => new(_core);

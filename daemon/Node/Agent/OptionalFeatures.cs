@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Dns;
@@ -44,6 +45,9 @@ internal sealed partial class OptionalFeatures(DaemonOptions options, TimeProvid
                     $"the daemon answers all DNS queries itself, because in-kernel answers are unavailable: {e.Message}")]);
         }
     }
+
+    /// <summary>What the node's settings turn on, where managers need to know it.</summary>
+    public KernelFeature[] Configured => options.ConsulListen is null ? [] : [new KernelFeature(Catalog.ListenerFeature, false, true, "")];
 
     public void LogMissing(IEnumerable<KernelFeature> features)
     {

@@ -67,6 +67,7 @@ public static class KernelFeatures
         features.Add(new KernelFeature(NewCapabilities.IfMatchFeature, false, true, "the API ignores If-Match"));
         features.Add(new KernelFeature(ServiceOptions.PlacementFeature, false, true, "services have no expected replicas or nodes"));
         features.Add(new KernelFeature(NewCapabilities.TokenLabelsFeature, false, true, "join tokens have no labels"));
+        features.Add(new KernelFeature(Catalog.Feature, false, true, "the Consul catalog lists every service, and has no tokens"));
         if (!HostIPv6.IsInKernel)
             features.Add(new KernelFeature(IPv4Only.Feature, false, true, ""));
         features.Add(new KernelFeature("netns-cookie", true, Tries(ReadCookie), "use Linux 5.14 or newer"));

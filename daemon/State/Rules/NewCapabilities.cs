@@ -64,6 +64,10 @@ internal static class NewCapabilities
             ServiceOptions.PlacementFeature, service => service.ServeStarting, "Service.serveStarting"),
         new("Services that keep the client's address (--keep-client-address)", "keepClientAddress", "--keep-client-address=false",
             ClientAddresses.Feature, service => service.KeepClientAddress, "Service.keepClientAddress"),
+        new("Services that are left out of the catalog (--unlisted)", "unlisted", "--unlisted=false", Catalog.Feature,
+            service => service.Unlisted, "Service.unlisted"),
+        new("Services that have another name in the catalog (--catalog-name)", "catalogName", "--catalog-name ''", Catalog.Feature,
+            service => service.CatalogName is not null, "Service.catalogName"),
     ];
 
     public static IReadOnlyList<NewCapability> All { get; } =
@@ -79,6 +83,10 @@ internal static class NewCapabilities
         new("Labels of join tokens", "overlaynet token update --label-rm KEY TOKEN")
         {
             IsUsedByToken = token => token.Labels is not null,
+        },
+        new("Read-only tokens for the catalog", "overlaynet catalog-token revoke NAME")
+        {
+            UsedBy = snapshot => snapshot.ValidCatalogTokens.Select(token => $"catalog-token {token.Name}").Order(StringComparer.Ordinal),
         },
         new("Port ranges and several services on a floating VIP", "overlaynet floating-vip update --service SERVICE --port PORT NAME")
         {

@@ -11,8 +11,8 @@ namespace OverlayNet.Daemon.Registry;
 internal sealed record ConfigurationDifference(List<string> OnlyInFirst, List<string> OnlyInSecond, List<string> Changed);
 
 /// <summary>
-/// The part of a registry that operators decide: members, networks, services, floating VIPs and peers. Nodes report the rest again after
-/// a recovery, so two registries with the same configuration leave nothing to choose. Pure.
+/// The part of a registry that operators decide: members, networks, services, floating VIPs, peers and catalog tokens. Nodes report the
+/// rest again after a recovery, so two registries with the same configuration leave nothing to choose. Pure.
 /// </summary>
 internal static class ClusterConfiguration
 {
@@ -23,6 +23,7 @@ internal static class ClusterConfiguration
         new Part<Service>(Kinds.Service, "service", service => service.Name, Settings),
         new Part<FloatingVip>(Kinds.Vip, "floating VIP", vip => vip.Name, vip => vip),
         new Part<Peer>(Kinds.Peer, "peer", peer => peer.Name, peer => (peer.Name, peer.Allow, peer.SecretHash).ToString()),
+        new Part<CatalogToken>(Kinds.CatalogToken, "catalog token", token => token.Name, token => token.Revoked ? null : token),
     ];
 
     public static string DigestOf(Snapshot registry) => Digest(Parts.Select(part => part.Of(registry).Digest));

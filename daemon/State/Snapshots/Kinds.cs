@@ -68,9 +68,17 @@ public static class Kinds
         NameOf = one => one.Name.ToLowerInvariant(),
     };
 
+    /// <summary>A read-only token for the Consul API. Only one that is not revoked has its name to itself.</summary>
+    public static readonly ObjectKind<CatalogToken> CatalogToken = new("catalog-token", OverlayNetJson.Default.CatalogToken, one => one.Id,
+        (change => change.CatalogToken, one => new() { CatalogToken = one }),
+        (whole => whole.CatalogTokens, (whole, all) => whole with { CatalogTokens = all is [] ? null : all }))
+    {
+        NameOf = one => one.Name,
+    };
+
     /// <summary>Each kind comes after the kinds that its objects refer to.</summary>
     public static readonly ObjectKind[] All =
-        Numbered(Node, Network, Service, Endpoint, Vip, VipHolder, Peer, Reservation, Health, Registration);
+        Numbered(Node, Network, Service, Endpoint, Vip, VipHolder, Peer, Reservation, Health, Registration, CatalogToken);
 
     internal static ObjectKind<T> Of<T>() where T : class => All.OfType<ObjectKind<T>>().Single();
 

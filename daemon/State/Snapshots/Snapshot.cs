@@ -106,6 +106,11 @@ public sealed partial class Snapshot
 
     public ImmutableDictionary<string, Registration> Registrations => All(Kinds.Registration);
 
+    /// <summary>By id, with those that are revoked.</summary>
+    public ImmutableDictionary<string, CatalogToken> CatalogTokens => All(Kinds.CatalogToken);
+
+    public IEnumerable<CatalogToken> ValidCatalogTokens => CatalogTokens.Values.Where(token => !token.Revoked);
+
     /// <summary>
     /// The services that loops look at every second: those with external backends, passive ejection or rules for disconnection.
     /// </summary>

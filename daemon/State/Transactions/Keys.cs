@@ -122,6 +122,9 @@ internal static class Keys
     /// <summary>Written with each new peer, so that two at once cannot take one name or slot.</summary>
     public const string Peers = "idx/peers";
 
+    /// <summary>Written with each new catalog token, so that two at once cannot take one name.</summary>
+    public const string CatalogTokens = "idx/catalog-tokens";
+
     public static string VipName(string name) => $"idx/vip-name/{name}";
 
     /// <summary>One virtual router's number on one interface name, which stands for the segment.</summary>

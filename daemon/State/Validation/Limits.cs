@@ -9,7 +9,7 @@ internal static class Limits
 {
     public const int Ports = Contracts.ServiceOptions.MaxPorts, Aliases = Contracts.ServiceOptions.MaxAliases;
     public const int Labels = 1024, Backends = 4096, CheckCharacters = 16384;
-    public const int RegistrationsPerNode = 4096, ChecksPerRegistration = 32;
+    public const int RegistrationsPerNode = 4096, ChecksPerRegistration = 32, CatalogTokens = 1024;
 
     /// <summary>Of a service, and of a network: each is a rule or a table that new connections pass.</summary>
     public const int AllowedSubnets = Contracts.ServiceOptions.MaxAllowedSubnets, PublishedRanges = 256;

@@ -273,6 +273,34 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Soak")]
+    public void Catalog_settings_and_tokens_outlast_a_manager_of_10d5ecc1_and_are_refused_beside_it()
+    {
+        using var managers = new ManagersCluster(workers: 0);
+        var (present, earlier) = (managers.Nodes[0], managers.Nodes[1]);
+        ManagersCluster.UntilVoters(present, 3);
+        present.Cli("network", "create", "catalog");
+        present.Cli("service", "create", "--network", "catalog", "--unlisted", "--catalog-name", "site", "web");
+        present.Cli("catalog-token", "create", "proxy");
+        var obstacles = present.TryCli("cluster", "downgrade", "--check", "--to", "0.3").Output;
+        Assert.All(["--unlisted", "--catalog-name", "catalog-token proxy"],
+            text => Assert.Contains(text, obstacles, StringComparison.Ordinal));
+
+        earlier.Stop();
+        earlier.Programs = Programs(Releases.Of10d5ecc1);
+        earlier.Start();
+        Wait.Until("the earlier manager changes the service", () => earlier.TryCli("service", "update", "--alias", "www", "web").Code == 0);
+
+        Wait.Until("its release is known", () => !$"{present.Get($"/v1/nodes/{earlier.Name}")["features"]}".Contains("catalog-access"));
+        Wait.Until("the change is known", () => $"{present.Get("/v1/services/web")["aliases"]}".Contains("www"));
+        var service = present.Get("/v1/services/web");
+        Assert.Equal((true, "site"), ((bool?)service["unlisted"], (string?)service["catalogName"]));
+        string[][] refused = [["catalog-token", "create", "other"], ["service", "create", "--network", "catalog", "--unlisted", "other"]];
+        Assert.All(refused, command => Assert.Contains("earlier release", present.TryCli(command).Error, StringComparison.Ordinal));
+        Assert.Equal("proxy", present.Cli("catalog-token", "revoke", "proxy").Text);
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
     public void Token_labels_block_a_downgrade_and_are_refused_with_a_node_of_10d5ecc1()
     {
         using var managers = new ManagersCluster(workers: 0);

@@ -14,7 +14,7 @@ internal static class HelpGroups
 
     private static readonly (string Title, string Names)[] Commands =
     [
-        ("Network and Service", "compose network service endpoint floating-vip dns"),
+        ("Network and Service", "compose network service endpoint floating-vip dns catalog-token"),
         ("Cluster", "init join leave node token ca tunnel firewall peer cluster config"),
         ("Troubleshooting", "status doctor trace events top capture ui bundle"),
         ("File", "apply export import"),
@@ -49,6 +49,7 @@ internal static class HelpGroups
             ("Publishing", "--allow-from --publish-mode --publish-policy --keep-client-address"),
             ("Load Balancing", "--backend --scheduler --affinity --prefer-local --drain --slow-start --all-ports --balancer"),
             ("Address and DNS", "--vip --vip6 --endpoint-mode --all-addresses --publish-not-ready"),
+            ("Catalog", "--unlisted --catalog-name"),
             ("Peering", "--export --import --failover"),
             ("Outage", "--lost-after --on-return --stop-on-client-after"),
         ],

@@ -61,6 +61,7 @@ internal static class ReportedObjects
             SlowStartSeconds = reported.SlowStartSeconds,
             PreferLocal = reported.PreferLocal,
             KeepClientAddress = reported.KeepClientAddress,
+            Unlisted = reported.Unlisted,
             Replicas = reported.Replicas,
             Nodes = reported.Nodes,
             ServeStarting = reported.ServeStarting,
@@ -77,6 +78,7 @@ internal static class ReportedObjects
                 .Select(port => (port with { Published = 0 }).Spec())],
             Aliases = [.. reported.Aliases.Where(alias => ServedNames.OwnerOf(draft.Snapshot, network, alias) is null)],
             Scheduler = reported.Scheduler,
+            CatalogName = reported.CatalogName,
         }, isNew: false);
         if (service.EndpointMode == EndpointMode.Vip)
         {

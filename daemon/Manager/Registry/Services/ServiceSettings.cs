@@ -22,6 +22,7 @@ internal static class ServiceSettings
             Scheduler = spec.Scheduler is null ? before.Scheduler : Scheduler(spec.Scheduler),
             AllowFrom = spec.AllowFrom is null ? before.AllowFrom : AllowFrom(spec.AllowFrom),
             Nodes = spec.Nodes is null ? before.Nodes : Nodes(snapshot, before, spec.Nodes),
+            CatalogName = spec.CatalogName switch { null => before.CatalogName, "" => null, var name => Names.Served("catalogName", name) },
             Health = HealthSpecs.Parse(spec.Health, before.Health),
             Disconnect = Disconnection.Policy(before.Disconnect, spec.LostAfter, spec.OnReturn, spec.StopOnClientAfter),
             Backends = ExternalBackendPlans.PlanBackends(before, spec),

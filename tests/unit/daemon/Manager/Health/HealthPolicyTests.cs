@@ -138,6 +138,24 @@ public sealed class HealthPolicyTests
     }
 
     [Theory]
+    [InlineData(false, 30, 4, false)]
+    [InlineData(false, 30, 5, true)]
+    [InlineData(false, 2, 2, true)]
+    [InlineData(true, 30, 1, true)]
+    public void A_drain_gives_the_catalogs_readers_time_within_its_timeout(bool isUnlisted, int timeout, int seconds, bool isDone)
+    {
+        Array.ForEach([NodeA, NodeB], node => _reports.Add(new() { NodeId = node, FlowsRevision = 7 }, isDirect: true));
+        var input = Input(Snapshot.From(Cluster(1, EndpointState.Draining).ToContract() with
+        {
+            Services = [Service() with { Unlisted = isUnlisted, DrainSeconds = timeout }],
+            CatalogTokens = [new() { Id = "t", Name = "proxy", SecretHash = "" }],
+        }));
+        var endpoint = input.Snapshot.Endpoints["b0"] with { StateSinceUnixMs = input.NowUnixMs - (seconds * 1000) };
+
+        Assert.Equal(isDone, DrainProgress.Of(input, endpoint, 7, new() { ["a"] = 7, ["b"] = 7 }).Done);
+    }
+
+    [Theory]
     // Beside the live node a, each letter is a silent node: ready, down or unadmitted.
     [InlineData("r", 1)]
     [InlineData("rr", 0)]
