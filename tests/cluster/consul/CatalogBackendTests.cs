@@ -56,6 +56,25 @@ public sealed class CatalogBackendTests
     }
 
     [Fact]
+    public void A_container_registers_itself_under_its_host_name()
+    {
+        using var cluster = Cluster.Start(1, 4, ConsulClient.Settings);
+        var node = cluster.Nodes[0];
+        node.Cli("network", "create", "app");
+        var server = cluster.Attach("server", node, "app", null, "--alias", "3f2a9c51b7e0");
+        server.Serve(8080);
+
+        // As Spring Cloud sends it.
+        new ConsulClient(server.Netns, node.Address).Register("{'ID':'orders-8080','Name':'orders','Address':'3f2a9c51b7e0','Port':8080," +
+            "'Check':{'HTTP':'http://3f2a9c51b7e0:8080/actuator/health','Interval':'1s'}}");
+
+        var agent = new ConsulClient(node.Netns);
+        agent.Until("orders?passing", "orders-8080:8080");
+        Assert.Equal(server.Address, agent.Dig("orders.service.consul"));
+        Wait.Until("the service VIP leads to it", () => server.Exec("curl", "-sfm", "3", "http://orders:8080/").Code == 0);
+    }
+
+    [Fact]
     public void The_instances_of_one_container_do_not_affect_each_other()
     {
         using var cluster = Cluster.Start(1, 4, ConsulClient.Settings);
@@ -131,7 +150,7 @@ public sealed class CatalogBackendTests
         agent.Until("db?passing", "primary:5431 replica:5432");
         Assert.Equal("1 1 5431 c00002fe.addr.dc1.consul.", agent.Dig("primary.db.service.consul", "SRV"));
         Assert.Equal(4, agent.Get("health/checks/db").AsArray().Count);
-        var client = cluster.Attach("client", node, "lan");
+        var client = cluster.Attach("client", node, "from-consul");
         var answers = client.Ask("http://db-primary:5431/", 6);
         Assert.Equal(6, answers.Count(answer => answer.StartsWith("5431", StringComparison.Ordinal)));
         role.Kill();

@@ -32,7 +32,7 @@ internal static class ImportCommand
                 "For several hosts, write each as ADDRESS=FILE or ADDRESS=DIR.",
             Arity = ArgumentArity.OneOrMore,
         };
-        var network = NetworkOption(shell);
+        var network = NetworkOption(shell, ConsulImport.OwnNetwork);
         var address = Inputs.Address("--address",
             "IP address of the Consul agent's host, used for services that define no address. Default: none.");
         var command = new CliCommand("consul", "Convert Consul service definitions into services with external backends.",
@@ -57,8 +57,8 @@ internal static class ImportCommand
             ? (host, path)
             : (null, argument);
 
-    public static Option<string?> NetworkOption(Shell shell) =>
-        Objects.ReferenceOption("--network", "Network for the imported services. Default: a new network named lan.",
+    public static Option<string?> NetworkOption(Shell shell, string defaultName) =>
+        Objects.ReferenceOption("--network", $"Network for the imported services. Default: a new network named {defaultName}.",
             NetworksApi.List, shell);
 
     /// <param name="beforePrinting">Runs once the import has succeeded.</param>

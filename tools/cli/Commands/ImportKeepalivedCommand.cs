@@ -31,7 +31,7 @@ internal static class ImportKeepalivedCommand
                 "admit only the clients that it admits. Repeatable. Default: the local host's current rules.",
             HelpName = "[NODE=]FILE",
         };
-        var network = ImportCommand.NetworkOption(shell);
+        var network = ImportCommand.NetworkOption(shell, VirtualServers.OwnNetwork);
         var command = new CliCommand(
             "keepalived", "Convert keepalived VRRP instances into floating VIPs, and virtual servers into services.",
             "import keepalived /etc/keepalived/keepalived.conf > cluster.yaml",

@@ -48,6 +48,7 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
             [.. services.Select(service => Convert(service, relations)).OfType<SourceService>()])
         {
             IsSwarm = Extension.IsSwarmStack,
+            IsCompose = true,
             Workloads = services.ConvertAll(service => service.Workload),
             FloatingVips = Extension.FloatingVips,
             OtherPorts = [.. entries[false].Select(entry => (entry.Key, Ports: InheritingPorts(entry))).Where(one => one.Ports.Count > 0)],
@@ -173,8 +174,10 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
             Settings = own,
             Restart = Workloads.RestartOf(service.Name, settings),
             ContainerLabels = settings.Map("labels")?.Entries ?? [],
-            Texts = [.. (settings.Map("environment")?.Entries ?? []).Select(entry => entry.Value).Append(settings["command"])
-                .OfType<TextNode>().Select(value => value.Text)],
+            Texts = [.. (settings.Map("environment")?.Entries ?? []).Select(entry => $"{entry.Key}={(entry.Value as TextNode)?.Text}"),
+                settings.Text("command") ?? ""],
+            HasDockerSocket = settings.List("volumes").Select(volume => (volume as MapNode)?.Text("target") ?? (volume as TextNode)?.Text)
+                .Any(mount => mount?.Contains("/docker.sock", StringComparison.Ordinal) == true),
             Ports = Ports(settings, DefaultBindAddress(service.Networks.Select(network => network.Key))),
             Exposed = ComposePorts.Exposed(settings, into),
             IsDnsrr = deploy?.Text("endpoint_mode")?.ToLowerInvariant() == "dnsrr",

@@ -10,7 +10,8 @@ namespace OverlayNet.Tools.Import.Consul;
 /// <param name="network">The services' network; null: one is created.</param>
 internal sealed class ConsulImport(Imported into, string? network)
 {
-    private const string OwnNetwork = "lan";
+    // Containers resolve SERVICE.NETWORK, so the name must not be a domain that sites use, as "lan" is.
+    public const string OwnNetwork = "from-consul";
 
     private static readonly (string Key, string Instead)[] NotImported =
     [
@@ -91,7 +92,7 @@ internal sealed class ConsulImport(Imported into, string? network)
         _names.Reserved.UnionWith(_instances.Select(one => one.Name));
         if (_instances.Count > 0 && network is null)
             into.Add("networks", OwnNetwork,
-                [_instances.Exists(one => one.Address?.Contains(':') == true) ? new Setting("subnet6", "fd6c:616e::/64") : null]);
+                [_instances.Exists(one => one.Address?.Contains(':') == true) ? new Setting("subnet6", "fd63:6f6e::/64") : null]);
         foreach (var same in _instances.GroupBy(one => one.Name))
         {
             var pools = same.GroupBy(one => ConsulLabels.WriteTags([.. one.Tags.Order(StringComparer.Ordinal)])).ToList();

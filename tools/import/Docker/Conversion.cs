@@ -1,4 +1,5 @@
 using OverlayNet.Contracts.Input;
+using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import.Docker;
 
@@ -32,9 +33,21 @@ internal sealed record Conversion(SourceApplication Source, IReadOnlyDictionary<
                 "if 'apply' reports a conflict with another project, repeat the import as root on a node of the cluster");
         var networks = new NetworkConversion(cluster, into, problems).Convert(application.Networks);
         var (services, placements) = new ServiceConversion(application, networks, cluster, into).Convert(problems);
-        into.Objects.AddRange(application.FloatingVips);
         var conversion = new Conversion(application, networks, services, placements);
+        into.Objects.AddRange(application.FloatingVips.Select(conversion.WithServiceName));
         RuntimeChanges.Note(conversion, into);
         return conversion;
     }
+
+    /// <summary>A floating VIP means the project's service, also if that was renamed because another project has the name.</summary>
+    private FileObject WithServiceName(FileObject vip) => vip with
+    {
+        Settings =
+        [
+            .. vip.Settings.Select(setting => setting.Key == "service"
+                && Services.FirstOrDefault(service => service.Source.Key == setting.One)?.Name is { } name
+                    ? setting with { One = name }
+                    : setting),
+        ],
+    };
 }

@@ -35,6 +35,12 @@ internal sealed class ExistingCluster(RegistrySnapshot? snapshot)
     /// <summary>Every node can keep clients' addresses.</summary>
     public bool KeepsClientAddresses { get; } = snapshot?.Nodes.All(ClientAddresses.IsSupportedBy) == true;
 
+    /// <summary>Every node knows which services the catalog leaves out.</summary>
+    public bool KnowsUnlisted { get; } = snapshot?.Nodes.All(node => node.Features.Contains(Catalog.Feature)) == true;
+
+    /// <summary>The names of the instances that were registered through the Consul API.</summary>
+    public IEnumerable<string> RegisteredNames => (snapshot?.Registrations ?? []).Select(registration => registration.Name);
+
     public IEnumerable<(string Network, Service Service)> Services =>
         from service in snapshot?.Services ?? []
         join network in snapshot?.Networks ?? [] on service.NetworkId equals network.Id

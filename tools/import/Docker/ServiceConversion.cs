@@ -15,6 +15,7 @@ internal sealed class ServiceConversion
     private readonly IReadOnlyDictionary<string, ConvertedNetwork> _networks;
     private readonly Imported _into;
     private readonly ExistingCluster _cluster;
+    private readonly CatalogListing _listing;
 
     // The cluster's services that an earlier import of this application created, and all others.
     private readonly Dictionary<(string Network, string Name), Service> _own;
@@ -36,6 +37,7 @@ internal sealed class ServiceConversion
         var existing = ByOwnership(cluster);
         _own = existing[true].ToDictionary(entry => (entry.Network, entry.Service.Name), entry => entry.Service);
         _foreign = [.. existing[false].Select(entry => entry.Service)];
+        _listing = new(application, cluster, _foreign, into);
         _foreignNames = existing[false].GroupBy(entry => entry.Network, entry => entry.Service)
             .ToDictionary(same => same.Key, same => same.SelectMany(service => service.Aliases.Append(service.Name)).ToHashSet());
         _wanted = application.Services.SelectMany(WantedAliases).GroupBy(aliases => aliases.Key)
@@ -55,9 +57,7 @@ internal sealed class ServiceConversion
             _placed.UnionWith(NetworksOf(service).Select(network => (network.Name, name)));
         }
         var publishing = new PortPublishing(_application.Services, _foreign, InputLimit.Ports.Max, _into, problems);
-        var existing = _names.ToDictionary(entry => entry.Key.Workload, entry =>
-            NetworksOf(entry.Key).Select(network => _own.GetValueOrDefault((network.Name, entry.Value))).OfType<Service>()
-                .FirstOrDefault());
+        var existing = _names.Keys.ToDictionary(service => service.Workload, Existing);
         var placements = new Placements(_application, _cluster, existing.GetValueOrDefault, _into, problems).Decide();
         return ([.. _application.Services.Select(service => withoutVip.Contains(service)
             ? new ConvertedService(service, null, service.Ports, new SelfResolution(null, []), SearchFirst(service))
@@ -70,8 +70,10 @@ internal sealed class ServiceConversion
         // A port is published once, through a network that has external connectivity.
         var entry = networks.Find(network => !network.IsInternal);
         var (moved, kept, isHostMode) = publishing.Split(service, entry);
-        var labels = SourceLabels.Convert(service.Labels, _into);
+        var labels = CatalogListing.LabelsOf(service, _into);
         var targets = moved.Select(port => port.TargetSpec).ToList();
+        TraefikSetup.Note(service, labels, targets.Union(service.Exposed).Count(), _into);
+        var listing = _listing.Settings(service, _names[service], labels, Existing(service));
         var ownNames = new List<string> { service.Name };
         var (wanted, copies) = (WantedAliases(service), networks.Count - 1L);
         _into.Input.Budget.Repeat(service.Place, copies * (labels.Count + targets.Count + service.Exposed.Count),
@@ -103,6 +105,7 @@ internal sealed class ServiceConversion
                 Imported.One("replicas", placement.Replicas > 0 ? Text.Number(placement.Replicas) : null),
                 Imported.Several("nodes", placement.Nodes ?? []),
                 Imported.Switch("serve-starting", placement.ServeStarting),
+                .. listing,
                 Imported.Named("labels", labels),
             ], service.Settings))
             { Place = service.Place });
@@ -187,6 +190,10 @@ internal sealed class ServiceConversion
         from alias in attachment.Aliases.Prepend(service.Name)
         select (Network: _networks[attachment.Network.Name].Name, Alias: alias.ToLowerInvariant()))
         .Distinct().ToLookup(one => one.Network, one => one.Alias);
+
+    /// <summary>What an earlier import made of a service, on the first network that has it; null: the service is new.</summary>
+    private Service? Existing(SourceService service) =>
+        NetworksOf(service).Select(network => _own.GetValueOrDefault((network.Name, _names[service]))).OfType<Service>().FirstOrDefault();
 
     private IEnumerable<ConvertedNetwork> NetworksOf(SourceService service) =>
         service.Attachments.Select(attachment => _networks[attachment.Network.Name]).Distinct();

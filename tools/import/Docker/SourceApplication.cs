@@ -11,6 +11,9 @@ internal sealed record SourceApplication(string? Project, IReadOnlyList<SourceNe
     /// <summary>A service's name then identifies it in the whole cluster, and a container gets no traffic until it is healthy.</summary>
     public bool IsSwarm { get; init; }
 
+    /// <summary>It comes from Compose files, whose services are private to their project unless they say otherwise.</summary>
+    public bool IsCompose { get; init; }
+
     /// <summary>Of all services, also those that are on no imported network.</summary>
     public IReadOnlyList<Workload> Workloads { get; init; } = [];
     public IReadOnlyList<FileObject> FloatingVips { get; init; } = [];
@@ -67,8 +70,11 @@ internal sealed record SourceService(Place Place, string Key, string Name, strin
     public IReadOnlyList<Setting> Settings { get; init; } = [];
     public IReadOnlyList<MapEntry> ContainerLabels { get; init; } = [];
 
-    /// <summary>Its command and the values of its environment.</summary>
+    /// <summary>Its command and its environment.</summary>
     public IReadOnlyList<string> Texts { get; init; } = [];
+
+    /// <summary>It mounts a file named docker.sock.</summary>
+    public bool HasDockerSocket { get; init; }
 
     /// <summary>Swarm's restart policy as Compose's <c>restart</c> takes it; null: the file's own applies.</summary>
     public string? Restart { get; init; }

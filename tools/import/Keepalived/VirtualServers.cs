@@ -11,7 +11,8 @@ namespace OverlayNet.Tools.Import.Keepalived;
 /// <param name="network">The services' network; null: one is made.</param>
 internal sealed class VirtualServers(Imported into, string? network)
 {
-    private const string OwnNetwork = "lan", OwnSubnet6 = "fd6c:616e::/64";
+    public const string OwnNetwork = "lan";
+    private const string OwnSubnet6 = "fd6c:616e::/64";
 
     private static readonly Dictionary<string, string> Names = new()
     {

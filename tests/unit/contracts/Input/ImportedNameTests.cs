@@ -26,16 +26,16 @@ public sealed class ImportedNameTests : ReaderFixture
     }
 
     [Fact]
-    public void A_name_with_a_space_is_not_another_name_with_a_tag() => Assert.Equal(["lan", "db-primary", "db-primary-2"],
+    public void A_name_with_a_space_is_not_another_name_with_a_tag() => Assert.Equal(["from-consul", "db-primary", "db-primary-2"],
         NamesIn(Accepted("consul-hcl", """service { name = "db primary" } service { name = "db" tags = ["primary"] }""")));
 
     [Fact]
     public void A_hexadecimal_number_is_renamed() =>
-        Assert.Equal(["lan", "service-0x10"], NamesIn(Accepted("consul-hcl", """service { name = "0x10" }""")));
+        Assert.Equal(["from-consul", "service-0x10"], NamesIn(Accepted("consul-hcl", """service { name = "0x10" }""")));
 
     [Fact]
     public void A_valid_name_stays_with_its_service() =>
-        Assert.Equal(["lan", "a-b-2", "a-b"], NamesIn(Accepted("consul-hcl", """service { name = "a.b" } service { name = "a-b" }""")));
+        Assert.Equal(["from-consul", "a-b-2", "a-b"], NamesIn(Accepted("consul-hcl", """service { name = "a.b" } service { name = "a-b" }""")));
 
     [Fact]
     public void A_valid_name_stays_with_its_floating_VIP() => Assert.Equal(["vi-1-2", "vi-1"], NamesIn(Accepted("keepalived", Each(2, n =>

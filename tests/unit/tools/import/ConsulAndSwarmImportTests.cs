@@ -12,10 +12,10 @@ public sealed class ConsulAndSwarmImportTests
     private const string Expected =
         """
         networks:
-          lan: {}
+          from-consul: {}
         services:
           api-v1-team-blue:
-            network: lan
+            network: from-consul
             ports: [8080]
             backends: ["192.0.2.31:8080,id=api-1"]
             health: http:/ready
@@ -26,7 +26,7 @@ public sealed class ConsulAndSwarmImportTests
             health-options: ["header=X-A: 1", "status=200-399,429"]
             labels: {consul.service: api, consul.tags: "v1,team=blue"}
           api:
-            network: lan
+            network: from-consul
             ports: [8080]
             backends: ["192.0.2.32:8080,weight=3,id=api"]
             labels: {consul.service: api}
