@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using OverlayNet.RuntimeTests.Manual;
 using OverlayNet.TestHarness;
 
 namespace OverlayNet.RuntimeTests.Tutorial;
@@ -6,6 +7,8 @@ namespace OverlayNet.RuntimeTests.Tutorial;
 /// <summary>Steady requests to the shop from outside the cluster, and from a container on each host. No request is repeated.</summary>
 internal sealed class ShopLoad : IDisposable
 {
+    public const string Network = "shop-default";
+
     // Outside clients use HTTPS. Inside clients look up 'app' through Docker's resolver address. Every second request goes over one of
     // three connections that stay open until the server closes them, as in a pool.
     private const string Client = """
@@ -43,7 +46,7 @@ internal sealed class ShopLoad : IDisposable
 
     /// <param name="inside">The hosts that get a client container.</param>
     /// <param name="isPooled">False: each request has a connection of its own.</param>
-    public ShopLoad(TutorialHosts hosts, bool isPooled, params int[] inside)
+    public ShopLoad(TypedExample hosts, bool isPooled, params int[] inside)
     {
         var script = Client.Replace("SINGLE", $"{!isPooled}", StringComparison.Ordinal);
         var cluster = hosts.Docker.Cluster;
@@ -52,7 +55,7 @@ internal sealed class ShopLoad : IDisposable
         foreach (var node in inside)
         {
             _clients.Add(($"node{node}", BackgroundProcess.InHost("/usr/bin/docker", "-H", $"unix://{hosts.Docker.Hosts[node - 1].Socket}",
-                "run", "--rm", "--network", TutorialHosts.Network, "shop-base", "python3", "-c", script, "app")));
+                "run", "--rm", "--network", Network, "shop-base", "python3", "-c", script, "app")));
         }
         _clients.ForEach(client => client.Process.Says("running"));
     }

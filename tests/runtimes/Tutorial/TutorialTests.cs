@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using OverlayNet.RuntimeTests.Manual;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Runtimes;
 
@@ -10,7 +11,8 @@ public abstract class TutorialScenarios(DockerCluster cluster, ITestOutputHelper
     [Fact]
     public void No_request_fails_while_the_shop_is_updated_rolled_back_and_scaled_and_a_host_reboots()
     {
-        using var hosts = new TutorialHosts(cluster);
+        using var hosts = new TypedExample(cluster, "docs/start/tutorial.md", "shop");
+        ShopImages.Import(cluster.Hosts);
         hosts.Type("Before you start");
         hosts.Type("Deploy");
         Assert.NotEqual(0, hosts.Run(1, "curl -sSk --resolve other.example.com:443:192.0.2.1 https://other.example.com/").Code);
@@ -39,18 +41,18 @@ public abstract class TutorialScenarios(DockerCluster cluster, ITestOutputHelper
         Assert.Empty(hosts.Output.Finish());
     }
 
-    private static HashSet<string> Containers(TutorialHosts hosts) =>
+    private static HashSet<string> Containers(TypedExample hosts) =>
         [.. JsonNode.Parse(hosts.Run(1, "overlaynet compose ps --json").Output)!.AsArray().Select(one => $"{one!["id"]}")];
 
-    private static BackgroundProcess Download(TutorialHosts hosts) => BackgroundProcess.InHost("/usr/bin/docker", "-H",
-        $"unix://{hosts.Docker.Hosts[0].Socket}", "run", "--rm", "--network", TutorialHosts.Network, "shop-base", "python3", "-uc", """
+    private static BackgroundProcess Download(TypedExample hosts) => BackgroundProcess.InHost("/usr/bin/docker", "-H",
+        $"unix://{hosts.Docker.Hosts[0].Socket}", "run", "--rm", "--network", ShopLoad.Network, "shop-base", "python3", "-uc", """
         import urllib.request
         download = urllib.request.urlopen('http://app:8000/download')
         print('begun')
         print(len(download.read()), 'of', download.headers['Content-Length'])
         """).Says("begun");
 
-    private IReadOnlyList<LoadResult> WithoutFailures(TutorialHosts hosts, string heading, bool isPooled)
+    private IReadOnlyList<LoadResult> WithoutFailures(TypedExample hosts, string heading, bool isPooled)
     {
         using var load = new ShopLoad(hosts, isPooled, 1, 2);
         hosts.Type(heading);

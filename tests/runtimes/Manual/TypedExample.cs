@@ -1,48 +1,45 @@
-using OverlayNet.RuntimeTests.Manual;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Runtimes;
 
-namespace OverlayNet.RuntimeTests.Tutorial;
+namespace OverlayNet.RuntimeTests.Manual;
 
-/// <summary>Three Docker hosts on which the commands of docs/start/tutorial.md are typed.</summary>
-internal sealed class TutorialHosts : IDisposable
+/// <summary>Docker hosts on which a page's commands are typed, in a copy of its folder from docs/examples.</summary>
+internal sealed class TypedExample : IDisposable
 {
-    public const string Network = "shop-default";
-
-    private const string Page = "docs/start/tutorial.md";
-    private static readonly string PagePath = Path.Combine(Tree.Root, Page);
+    private readonly string _page;
     private readonly OperatorShell _shell;
 
-    public TutorialHosts(DockerCluster docker)
+    public TypedExample(DockerCluster docker, string page, string example)
     {
-        (Docker, _shell) = (docker, new OperatorShell(docker));
-        ShopImages.Import(docker.Hosts);
-        Commands.Run("cp", "-r", ShopImages.Example, Folder).Succeeded();
+        (Docker, _page, _shell) = (docker, page, new OperatorShell(docker));
+        Folder = $"{_shell.Folder}/{example}";
+        Commands.Run("cp", "-r", Path.Combine(Tree.Root, "docs", "examples", example), Folder).Succeeded();
     }
 
     public DockerCluster Docker { get; }
 
     public ShownOutput Output { get; } = new();
 
-    public string Folder => $"{_shell.Folder}/shop";
+    public string Folder { get; }
 
     /// <summary>Types every command under a heading of the page.</summary>
     public void Type(string heading)
     {
-        var page = File.ReadAllLines(PagePath);
+        var path = Path.Combine(Tree.Root, _page);
+        var page = File.ReadAllLines(path);
         var begin = Array.IndexOf(page, $"## {heading}");
         var end = Array.FindIndex(page, begin + 1, line => line.StartsWith("## ", StringComparison.Ordinal));
-        var lines = ManualPage.Blocks(PagePath).SelectMany(block => block.Lines)
+        var lines = ManualPage.Blocks(path).SelectMany(block => block.Lines)
             .Where(line => line.ShownAt > begin && (end < 0 || line.ShownAt < end)).ToList();
-        Assert.True(begin >= 0 && lines.Count > 0, $"{Page} has no commands under '{heading}'");
+        Assert.True(begin >= 0 && lines.Count > 0, $"{_page} has no commands under '{heading}'");
         foreach (var line in lines)
         {
-            foreach (var node in line.On ?? throw new InvalidOperationException($"{Page} does not say where to run '{line.Text}'"))
+            foreach (var node in line.On ?? throw new InvalidOperationException($"{_page} does not say where to run '{line.Text}'"))
             {
                 if (line.Text == "reboot")
                     Reboot(Docker.Hosts[node - 1]);
                 else if (Run(node, line.Text) is var result && result.Code == (line.Refused ? 1 : 0))
-                    Output.Compare(Page, line, result.Output);
+                    Output.Compare(_page, line, result.Output);
                 else
                     Assert.Fail($"node{node}$ {line.Text}\n{result.Output}{Run(node, "overlaynet compose ps").Output}");
             }
