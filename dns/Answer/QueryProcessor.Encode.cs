@@ -77,7 +77,7 @@ internal sealed unsafe partial class QueryProcessor
         _answers = wanted;
     }
 
-    /// <summary>Except for HAProxy, which has no TCP and would discard the answer, and over TCP, where nothing larger is to be had.</summary>
+    /// <summary>Not for HAProxy, which has no TCP and would discard the answer, nor over TCP, which allows nothing larger.</summary>
     private void MarkAddressesTruncated()
     {
         if (_limit <= DnsLimits.MaxUdp && _kind != ClientKind.HAProxy

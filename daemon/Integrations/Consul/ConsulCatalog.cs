@@ -140,7 +140,7 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
     private bool IsAsked(Registration one) => one.ServiceId != Registration.NodeChecks && !RegisteredContainers.IsDetached(snapshot, one)
         && snapshot.Nodes.TryGetValue(one.NodeId, out var node) && IsAsked(node)
         && snapshot.Endpoints.GetValueOrDefault(one.EndpointId ?? "")?.NetworkId is var networkId && IsAskedNetwork(networkId ?? "")
-        && (Client.Networks is null || IsReached(networkId));
+        && (IsReached(networkId) || (networkId is not null && Client.Networks is null));
 
     private bool IsAsked(Node node) => (_peer is not null ? node.Id == _peer.Id : dc is null || node.Dc == dc) && HasMeta(node);
 

@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Consul;
 
@@ -40,8 +41,8 @@ internal sealed class NetworkListeners(ILogger logger) : IConnectionListenerFact
         _open[networkId] = (netns.Identity, closing);
         try
         {
-            foreach (var address in addresses)
-                _ = AcceptAsync(netns.Run(() => Listen(address)), new NetworkFeature(networkId), closing.Token);
+            foreach (var listener in addresses.Select(address => netns.Run(() => Listen(address))))
+                Supervisor.Begin("consul container api", networkId, () => AcceptAsync(listener, new(networkId), closing.Token));
         }
         catch
         {

@@ -35,7 +35,8 @@ public sealed class ImportedNameTests : ReaderFixture
 
     [Fact]
     public void A_valid_name_stays_with_its_service() =>
-        Assert.Equal(["from-consul", "a-b-2", "a-b"], NamesIn(Accepted("consul-hcl", """service { name = "a.b" } service { name = "a-b" }""")));
+        Assert.Equal(["from-consul", "a-b-2", "a-b"],
+            NamesIn(Accepted("consul-hcl", """service { name = "a.b" } service { name = "a-b" }""")));
 
     [Fact]
     public void A_valid_name_stays_with_its_floating_VIP() => Assert.Equal(["vi-1-2", "vi-1"], NamesIn(Accepted("keepalived", Each(2, n =>

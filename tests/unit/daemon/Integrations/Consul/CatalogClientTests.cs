@@ -126,8 +126,12 @@ public sealed class CatalogClientTests
     }
 
     private static Endpoint On(string network, string address, string name, string? service) =>
-        Endpoint($"{name}-{network}", NodeA, 20, service: service, network: network, netns: $"/run/netns/{name}")
-            with { Name = name, Address4 = IPAddress.Parse(address), Address6 = null };
+        Endpoint($"{name}-{network}", NodeA, 20, service: service, network: network, netns: $"/run/netns/{name}") with
+        {
+            Name = name,
+            Address4 = IPAddress.Parse(address),
+            Address6 = null,
+        };
 
     private static string Addresses(ConsulCatalog catalog, string name = "web") =>
         string.Join(' ', catalog.Instances(name, [], onlyPassing: false).Select(entry => entry.Service.Address));

@@ -52,6 +52,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         ["service --vip"] = "10.10.0.77",
         ["service --vip6"] = "fd00:10::77",
         ["service --node"] = "n1 | n2 n1",
+        ["service --catalog-name"] = "site | web-shop",
         ["service --alias"] = "www | a_b c",
         ["service --allow-from"] = "192.0.2.0/24 | 198.51.100.7/32 2001:db8::/32",
         ["service --health"] = "tcp:80 | http:8080/ready?a=b | ttl:30s | exec:/bin/true",
@@ -138,7 +139,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
             await registry.Nodes.RegisterAsync(RegistryFixture.Node(number) with
             {
                 Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, NewCapabilities.AllPortsFeature,
-                    ServiceOptions.PlacementFeature, ClientAddresses.Feature,
+                    ServiceOptions.PlacementFeature, ClientAddresses.Feature, Catalog.Feature,
                     NewCapabilities.AllAddressesFeature, NewCapabilities.PublishingFeature, NewCapabilities.VipMigrationFeature],
                 Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
             });
