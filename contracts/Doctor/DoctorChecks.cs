@@ -19,7 +19,7 @@ public static class DoctorChecks
     public static readonly DoctorCheck BalancerIpvs = Error("balancer.ipvs", isRepairedByResync: true);
     public static readonly DoctorCheck BalancerServers = Error("balancer.servers", isRepairedByResync: true);
     public static readonly DoctorCheck BalancerTable = Error("balancer.table", isRepairedByResync: true);
-    public static readonly DoctorCheck CatalogRevokedToken = Warning("catalog.revoked-token");
+    public static readonly DoctorCheck CatalogRefused = Warning("catalog.refused");
     public static readonly DoctorCheck CatalogSharedName = Warning("catalog.shared-name");
     public static readonly DoctorCheck CertificateAuthority = Error("certificate.authority");
     public static readonly DoctorCheck CertificateExpired = Error("certificate.expired");

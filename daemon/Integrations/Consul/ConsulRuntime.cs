@@ -43,8 +43,8 @@ internal sealed class ConsulRuntime(IConsulNode agent, DaemonOptions options, Ti
     [
         .. CatalogRules.SharedNames(agent.Cluster.Committed)
             .Select(shared => DoctorChecks.CatalogSharedName.Found(shared.Name, shared.Message, null, shared.Remedy)),
-        .. Tokens.RevokedInUse.Select(name => DoctorChecks.CatalogRevokedToken.Found(name,
-            $"a client of this node's Consul API uses the revoked token {name}, and no longer learns of changes", null,
+        .. Tokens.RecentRefusals.Select(reason => DoctorChecks.CatalogRefused.Found("consul",
+            $"in the last 5 minutes, this node's Consul API has refused a client, because {reason}", null,
             "give the client a token from 'overlaynet catalog-token create', or stop it")),
     ];
 

@@ -11,12 +11,12 @@ internal sealed class ConsulTokens(TimeProvider time)
 {
     private static readonly TimeSpan ReportedFor = TimeSpan.FromMinutes(5);
 
-    // When each revoked token was last presented, by its name.
+    // When each kind of request was last refused: one for each revoked token, and one for all others.
     private readonly ConcurrentDictionary<string, long> _refused = [];
 
-    /// <summary>A proxy that is refused keeps its last routes, so nothing else would show the fault until a backend is replaced.</summary>
-    public IEnumerable<string> RevokedInUse =>
-        _refused.Where(token => time.GetElapsedTime(token.Value) < ReportedFor).Select(token => token.Key).Order(StringComparer.Ordinal);
+    /// <summary>Why read-only clients were refused lately. A proxy stays healthy then, with its last routes or none.</summary>
+    public IEnumerable<string> RecentRefusals =>
+        _refused.Where(one => time.GetElapsedTime(one.Value) < ReportedFor).Select(one => one.Key).Order(StringComparer.Ordinal);
 
     /// <returns>Empty: the request has none.</returns>
     public static string Of(HttpRequest request)
@@ -55,13 +55,13 @@ internal sealed class ConsulTokens(TimeProvider time)
     {
         // A caller cannot choose a hash, so the time that this search takes tells it nothing about a secret.
         var hash = CatalogToken.HashOf(given);
-        var token = snapshot.CatalogTokens.Values.FirstOrDefault(one => one.SecretHash == hash)
-            ?? throw ConsulException.Denied("the token is missing or unknown; " +
-                "create one with 'overlaynet catalog-token create', and send it as X-Consul-Token or set CONSUL_HTTP_TOKEN");
-        if (!token.Revoked)
+        var token = snapshot.CatalogTokens.Values.FirstOrDefault(one => one.SecretHash == hash);
+        if (token is { Revoked: false })
             return token;
-        _refused[token.Name] = time.GetTimestamp();
-        throw ConsulException.Denied($"the token {token.Name} is revoked");
+        var reason = token is null ? "the token is missing or unknown" : $"the token {token.Name} is revoked";
+        _refused[reason] = time.GetTimestamp();
+        throw ConsulException.Denied(
+            $"{reason}; create one with 'overlaynet catalog-token create', and send it as X-Consul-Token or set CONSUL_HTTP_TOKEN");
     }
 
     private static bool Matches(string given, string hash) =>

@@ -32,6 +32,7 @@ public sealed class CatalogTokenTests
         Assert.Equal(["consul", "web"], proxy.Get("catalog/services").AsObject().Select(service => service.Key));
         Assert.All([null, "s3cret", token[..^1]],
             wrong => Assert.Equal(403, (proxy with { Token = wrong }).Send("GET", "agent/self").Status));
+        Assert.Contains("because the token is missing", worker.TryCli("doctor", "--quick").Output, StringComparison.Ordinal);
         Assert.DoesNotContain(token, manager.Cli("catalog-token", "ls", "--json").Output + manager.Get("/v1/snapshot") + manager.Log);
         Assert.Matches("proxy +edge", worker.Cli("catalog-token", "ls").Output);
         Assert.All([["create", "proxy"], ["create", "--network", "absent", "other"], ["create", "Bad Name"], new[] { "revoke", "absent" }],
@@ -73,7 +74,7 @@ public sealed class CatalogTokenTests
         node.Cli("catalog-token", "revoke", "reader");
         Assert.All(queries, query => query.Says("the token reader is revoked"));
         queries.ForEach(query => query.Dispose());
-        Assert.Contains("uses the revoked token reader", node.TryCli("doctor", "--quick").Output, StringComparison.Ordinal);
+        Assert.Contains("because the token reader is revoked", node.TryCli("doctor", "--quick").Output, StringComparison.Ordinal);
 
         Assert.Contains("stays revoked", node.Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
         Assert.All(readers, reader => Assert.Equal(403, reader.Send("GET", "agent/self").Status));

@@ -27,8 +27,10 @@ public sealed class HttpsGuideTests(TutorialCluster docker, ITestOutputHelper ou
         File.WriteAllLines($"{guide.Folder}/proxy/.env", HttpsImages.Settings);
         guide.Type("Deploy Traefik");
         guide.Type("Deploy an application");
-        guide.Run(1, "mkdir shop && sed s/blog/shop/g blog/compose.yaml >shop/compose.yaml && overlaynet compose up -f shop/compose.yaml")
-            .Succeeded();
+        CommandResult DeployCopy(string edit) => guide.Run(1,
+            $"mkdir -p shop && sed '{edit}' blog/compose.yaml >shop/compose.yaml && overlaynet compose up -f shop/compose.yaml");
+        Assert.Matches("(?s)exit code 2.*both define traefik.http", DeployCopy("s/^name: blog/name: shop/").ToString());
+        DeployCopy("s/blog/shop/g").Succeeded();
 
         foreach (var (host, site) in Edge.SelectMany(_ => Sites, (host, site) => (host, site)))
         {

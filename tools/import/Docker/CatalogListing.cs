@@ -10,6 +10,9 @@ internal sealed class CatalogListing(SourceApplication application, ExistingClus
 {
     private const string NameKey = "catalog-name";
 
+    private readonly List<Service> _routed =
+        [.. foreign.Where(service => !service.Unlisted && service.Labels.Keys.Any(TraefikSetup.IsRouting))];
+
     private readonly HashSet<string> _taken = foreign.Where(service => !service.Unlisted).Select(Catalog.NameOf)
         .Concat(cluster.RegisteredNames).ToHashSet(StringComparer.OrdinalIgnoreCase);
 
@@ -37,6 +40,22 @@ internal sealed class CatalogListing(SourceApplication application, ExistingClus
                 $"something else is listed as '{name}'",
                 $"let the catalog's clients ask for '{qualified}', or set '{NameKey}' under {ExtensionSettings.Key}");
         return [Imported.One(NameKey, qualified)];
+    }
+
+    /// <summary>Refuses a deployment that would mix its requests with another project's. The same name in the catalog allows it.</summary>
+    public void CheckTraefikNames(SourceService service, Dictionary<string, string> labels, List<Problem> problems)
+    {
+        var given = service.Settings.FirstOrDefault(setting => setting.Key == NameKey)?.One;
+        var clashes = labels.Keys.Any(TraefikSetup.IsRouting)
+            ? _routed.Where(other => given is null || other.CatalogName != given)
+                .SelectMany(other => TraefikSetup.Clashes(labels, other.Labels), (other, name) => (Other: other, Name: name))
+            : [];
+        if (clashes.FirstOrDefault() is not ({ } rival, var shared))
+            return;
+        var owner = ExistingCluster.SetOf(rival.Labels) is { } set ? $" of '{set}'" : "";
+        (into.IsDeployment ? problems : into.Changes).Add(new Problem(service.Place,
+            $"service '{service.Name}' and service '{rival.Name}'{owner} both define {shared}, so Traefik would mix their requests",
+            $"use another name in these labels; if that is intended, give both the same '{NameKey}' under {ExtensionSettings.Key}"));
     }
 
     private static bool IsForCatalog(MapEntry label) => TraefikSetup.IsRouting(label.Key) || label.Key == ConsulLabels.Tags

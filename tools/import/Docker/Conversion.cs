@@ -34,20 +34,24 @@ internal sealed record Conversion(SourceApplication Source, IReadOnlyDictionary<
         var networks = new NetworkConversion(cluster, into, problems).Convert(application.Networks);
         var (services, placements) = new ServiceConversion(application, networks, cluster, into).Convert(problems);
         var conversion = new Conversion(application, networks, services, placements);
-        into.Objects.AddRange(application.FloatingVips.Select(conversion.WithServiceName));
+        into.Objects.AddRange(application.FloatingVips.Select(conversion.WithOwnService));
         RuntimeChanges.Note(conversion, into);
         return conversion;
     }
 
-    /// <summary>A floating VIP means the project's service, also if that was renamed because another project has the name.</summary>
-    private FileObject WithServiceName(FileObject vip) => vip with
+    /// <summary>A floating VIP means the project's own service, also if another project has one of that name.</summary>
+    private FileObject WithOwnService(FileObject vip)
     {
-        Settings =
-        [
-            .. vip.Settings.Select(setting => setting.Key == "service"
-                && Services.FirstOrDefault(service => service.Source.Key == setting.One)?.Name is { } name
-                    ? setting with { One = name }
-                    : setting),
-        ],
-    };
+        var key = vip.Settings.FirstOrDefault(setting => setting.Key == "service")?.One;
+        if (Services.FirstOrDefault(service => service.Source.Key == key) is not { Name: { } name } own)
+            return vip;
+        // The network would also apply to a port's own service, as in 443@api.
+        var entry = vip.Settings.Any(setting => (setting.Several ?? [setting.One ?? ""]).Any(value => value.Contains('@'))) ? null
+            : own.Source.Attachments.Select(attachment => Networks[attachment.Network.Name]).FirstOrDefault(one => !one.IsInternal);
+        return vip with
+        {
+            Settings = ExtensionSettings.Over([Imported.One("network", entry?.Name)],
+                [.. vip.Settings.Select(setting => setting.Key == "service" ? setting with { One = name } : setting)]),
+        };
+    }
 }

@@ -61,10 +61,10 @@ internal sealed class ServiceConversion
         var placements = new Placements(_application, _cluster, existing.GetValueOrDefault, _into, problems).Decide();
         return ([.. _application.Services.Select(service => withoutVip.Contains(service)
             ? new ConvertedService(service, null, service.Ports, new SelfResolution(null, []), SearchFirst(service))
-            : Convert(service, publishing, placements[service.Workload]))], placements);
+            : Convert(service, publishing, placements[service.Workload], problems))], placements);
     }
 
-    private ConvertedService Convert(SourceService service, PortPublishing publishing, Placement placement)
+    private ConvertedService Convert(SourceService service, PortPublishing publishing, Placement placement, List<Problem> problems)
     {
         var networks = NetworksOf(service).ToList();
         // A port is published once, through a network that has external connectivity.
@@ -72,11 +72,14 @@ internal sealed class ServiceConversion
         var (moved, kept, isHostMode) = publishing.Split(service, entry);
         var labels = CatalogListing.LabelsOf(service, _into);
         var targets = moved.Select(port => port.TargetSpec).ToList();
-        TraefikSetup.Note(service, labels, targets.Union(service.Exposed).Count(), _into);
+        // The catalog's other clients need a port too.
+        var exposed = targets.Count + service.Exposed.Count > 0 ? service.Exposed : [.. TraefikSetup.PortsOf(labels).Distinct()];
+        TraefikSetup.Note(service, labels, targets.Union(exposed).Count(), Existing(service), _into);
+        _listing.CheckTraefikNames(service, labels, problems);
         var listing = _listing.Settings(service, _names[service], labels, Existing(service));
         var ownNames = new List<string> { service.Name };
         var (wanted, copies) = (WantedAliases(service), networks.Count - 1L);
-        _into.Input.Budget.Repeat(service.Place, copies * (labels.Count + targets.Count + service.Exposed.Count),
+        _into.Input.Budget.Repeat(service.Place, copies * (labels.Count + targets.Count + exposed.Count),
             copies * labels.Sum(label => label.Key.Length + label.Value.Length));
         foreach (var network in networks)
         {
@@ -84,7 +87,7 @@ internal sealed class ServiceConversion
             InputLimit.Aliases.Check(service.Place, aliases.Count);
             ownNames.AddRange(aliases);
             var ports = (network == entry ? moved.Select(port => $"{port}") : targets)
-                .Concat(service.Exposed.Except(targets)).ToList();
+                .Concat(exposed.Except(targets)).ToList();
             InputLimit.Ports.Check(service.Place, ports.Count);
             var before = _own.GetValueOrDefault((network.Name, _names[service]));
             if (network == entry && moved.Count > 0 && _cluster is { IsKnown: true, KeepsClientAddresses: false })

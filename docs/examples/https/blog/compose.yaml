@@ -14,7 +14,6 @@ services:
       - traefik.enable=true
       - traefik.http.routers.blog.rule=Host(`blog.example.com`)
       - traefik.http.services.blog.loadbalancer.server.port=80
-    expose: ["80"]
 
 networks:
   edge:

@@ -25,7 +25,9 @@ services:
       - --serverstransport.forwardingtimeouts.dialtimeout=2s
       - --global.checknewversion=false
       - --ping=true
-    # CONSUL_HTTP_TOKEN, and the credentials for the DNS provider.
+    environment:
+      CONSUL_HTTP_TOKEN: ${CONSUL_HTTP_TOKEN:?create one with overlaynet catalog-token create}
+    # The credentials for the DNS provider.
     env_file: .env
     expose: ["80", "443"]
     volumes:

@@ -62,10 +62,12 @@ public sealed class CatalogImportTests : ImportFixture
     public async Task Traefiks_labels_become_tags_and_refer_to_the_new_provider()
     {
         var service = await Deploy("shop", Routed + ", 'traefik.http.routers.r.middlewares=auth@docker,zip@file,limit@docker', " +
-            "traefik.docker.network=shop_default, secret=1]");
+            "traefik.docker.network=shop_default, traefik.tags=private, secret=1]");
 
         Assert.Equal(["traefik.enable", "traefik.http.routers.r.middlewares", "traefik.http.routers.r.rule",
-            "traefik.http.services.s.loadbalancer.server.port"], service.Labels.Keys.Except([ApplyRequest.SetLabel]).Order());
+            "traefik.http.services.s.loadbalancer.server.port", "traefik.tags"],
+            service.Labels.Keys.Except([ApplyRequest.SetLabel]).Order());
+        Assert.Equal(80, Assert.Single(service.Ports).Target);
         Assert.Equal("auth@consulcatalog,zip@file,limit@consulcatalog", service.Labels["traefik.http.routers.r.middlewares"]);
     }
 
@@ -87,17 +89,44 @@ public sealed class CatalogImportTests : ImportFixture
             Assert.Contains(advice, notes, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task A_floating_VIP_follows_its_service_when_another_project_has_the_name()
+    [Theory]
+    [InlineData("labels: [traefik.http.services.s.loadbalancer.server.port=80]", "traefik.http.services.s")]
+    [InlineData("labels: ['traefik.http.routers.r.rule=Host(`b`)']", "traefik.http.routers.r")]
+    [InlineData("labels: ['traefik.http.routers.r.rule=Host(`a`)']", null)]
+    [InlineData("labels: [traefik.enable=false, traefik.http.services.s.loadbalancer.server.port=80]", null)]
+    [InlineData(Routed + "], x-overlaynet: {catalog-name: pool}", null)]
+    public async Task Another_projects_Traefik_names_are_reported(string settings, string? shared)
     {
-        const string shared = "services: {web: {networks: [edge], expose: [80]}}\nnetworks: {edge: {external: true}}\n";
+        await Deploy("shop", Routed + "], x-overlaynet: {catalog-name: pool}");
+
+        var (_, notes) = await Import(Project("blog", settings));
+
+        Assert.Equal(shared is not null, notes.Contains($"of 'shop' both define {shared}", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_new_port_in_the_labels_is_a_change_at_run_time()
+    {
+        await Deploy("shop", Routed + "]");
+
+        Assert.DoesNotContain("new port", (await Import(Project("shop", Routed + "]"))).Notes, StringComparison.Ordinal);
+        Assert.Contains("new port", (await Import(Project("shop", Routed + "80]"))).Notes, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("{external: true}", "b_web")]
+    [InlineData("{}", "web")]
+    public async Task A_floating_VIP_follows_its_service_when_another_project_has_the_name(string network, string name)
+    {
+        var shared = $"services: {{web: {{networks: [edge], expose: [80]}}}}\nnetworks: {{edge: {network}}}\n";
         await Apply("networks: {edge: {}}");
         await Apply((await Import("compose", Write("a/compose.yaml", $"name: a\n{shared}"))).Output);
 
         await Apply((await Import("compose", Write("b/compose.yaml", $"name: b\n{shared}" +
             "x-overlaynet: {vips: {front: {address: 192.0.2.100/24, interface: eth0, vrid: 5, service: web, ports: [80]}}}"))).Output);
 
-        Assert.Equal("b_web", Registry.Current.Services[Assert.Single(Registry.Current.Vips.Values).ServiceId!].Name);
+        var service = Registry.Current.Services[Assert.Single(Registry.Current.Vips.Values).ServiceId!];
+        Assert.Equal((name, "b"), (service.Name, service.Labels[ApplyRequest.SetLabel]));
     }
 
     private static string? ListedName(Service service) => service.Unlisted ? null : Catalog.NameOf(service);
