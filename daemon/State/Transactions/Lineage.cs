@@ -19,12 +19,8 @@ internal enum CopyVerdict
 }
 
 /// <summary>What an incarnation was made from.</summary>
-/// <param name="From">Without timelines if an earlier release wrote it; then only positions are compared.</param>
 /// <param name="Configuration">As in <see cref="RegistryCopy"/>; null: unknown.</param>
-internal sealed record IncarnationStart(long Incarnation, HistorySummary From, string? Configuration = null, string? Secrets = null)
-{
-    public bool Lacks(RegistryPosition copy) => From.Starts.Count == 0 ? copy.IsAfter(From.End) : From.Lacks(copy);
-}
+internal sealed record IncarnationStart(long Incarnation, HistorySummary From, string? Configuration = null, string? Secrets = null);
 
 /// <summary>The registry's earlier incarnations, and what the operator has decided about copies from other histories. Pure.</summary>
 internal sealed record Lineage
@@ -56,13 +52,13 @@ internal sealed record Lineage
     };
 
     /// <summary>Whether a copy from an earlier incarnation has changes of any kind that the next one did not take over.</summary>
-    public bool Lacks(RegistryPosition copy) => StartAfter(copy)?.Lacks(copy) == true;
+    public bool Lacks(RegistryPosition copy) => StartAfter(copy)?.From.Lacks(copy) == true;
 
     /// <param name="copy">From an earlier incarnation.</param>
     /// <param name="registry">The registry as it is now.</param>
     public CopyVerdict Judge(RegistryCopy copy, RegistryCopy registry)
     {
-        if (StartAfter(copy.Position) is not { } start || !start.Lacks(copy.Position))
+        if (StartAfter(copy.Position) is not { } start || !start.From.Lacks(copy.Position))
             return CopyVerdict.Earlier;
         bool Equals(string? configuration, string? secrets) =>
             configuration is not null && configuration == copy.Configuration && (!copy.IsStore || secrets == copy.Secrets);

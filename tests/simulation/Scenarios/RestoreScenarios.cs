@@ -86,6 +86,46 @@ internal static class RestoreScenarios
         await s.ChooseAsync(s[1], take: s[2]);
     }
 
+    [Cluster(1, 1)]
+    public static async Task A_restore_saves_a_copy_from_another_history_of_a_generation_without_a_timeline(Script s)
+    {
+        // The manager does not restart in this generation before the backup.
+        await s.DoAsync(s.RestoreAsync(s[1]));
+        await s.WaitAsync(5);
+        s.Faults.SnapshotDisks();
+        for (var i = 0; i < 4; i++)
+            await s.DoAsync(s.Commands.RotateTokenAsync(s[1]));
+        await s.DoAsync(s.Commands.BackupAsync(s[1]));
+        s.Faults.PowerOff(s[2]);
+        s.Faults.RollBack(s[1]);
+        await s.WaitAsync(1);
+        await s.CreateNetworkAsync(s[1]);
+        s.Faults.LoseStore(s[1]);
+
+        await s.DoAsync(s.RestoreAsync(s[1]));
+
+        await s.ConvergeAsync();
+        s.Expect(new DiscardedCopies(s[1].Disk.State).All.Any());
+    }
+
+    [Cluster(1, 1)]
+    public static async Task A_restore_saves_the_copy_of_a_first_manager_that_was_rolled_back_and_has_lost_its_store(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.SetRoleAsync(s[1], s[2], NodeRole.Manager);
+        await s.DoAsync(s.Commands.BackupAsync(s[1]));
+        s.Faults.PowerOff(s[2]);
+        s.Faults.RollBack(s[1]);
+        await s.WaitAsync(1);
+        await s.CreateNetworkAsync(s[1]);
+        s.Faults.LoseStore(s[1]);
+
+        await s.DoAsync(s.RestoreAsync(s[1]));
+
+        await s.ConvergeAsync();
+        s.Expect(new DiscardedCopies(s[1].Disk.State).All.Any());
+    }
+
     [Cluster(1, 2)]
     public static async Task A_node_remembers_the_manager_that_it_has_joined_until_it_has_that_ones_registry(Script s)
     {

@@ -78,7 +78,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
             Revision = core.Current.Revision,
             Accepted = recovery.Expects(nodeId),
             LostInRollback = isLostInRollback,
-            Discarded = !isDeadEnd && report.Known is not null && new DivergenceRegistry(core).Lineage.Lacks(report.Known),
+            Discarded = report.Known is not null && new DivergenceRegistry(core).Lineage.Lacks(report.Known),
         };
     }
 
