@@ -320,8 +320,7 @@ internal sealed class ManagerStore : IAsyncDisposable
                 && StateDisk.Problem(_options.State) is null,
             IsDataMissing = record is not null && !Process.IsRunning && _member.IsDataMissing(record),
             HasQuorum = Switch?.SinceConfirmed < StoreReader.MaxUnconfirmed,
-            // Any store is better than none, however late its generation was.
-            IsSuperseded = generation > 0 && _others.NewestElsewhere > (_state.IsBroken ? 0 : generation),
+            NewestElsewhere = _others.NewestElsewhere,
             IsContradicted = plan.IsContradicted,
             OthersServe = _others.Serve,
             OthersCanJudge = _others.CanJudge,
@@ -405,7 +404,8 @@ internal sealed class ManagerStore : IAsyncDisposable
                 NodeId = Place.Name,
                 PeerUrl = Place.PeerUrl,
                 ClientUrl = Place.ClientUrl,
-                Incarnation = _others.NewestElsewhere,
+                // The store that is the reason for this request may be gone by now, and an older one must not take its place.
+                Incarnation = Math.Max(_state.Facts.NewestElsewhere, _others.NewestElsewhere),
                 EtcdVersion = version?.ToString(),
                 Data = offer?.Description,
                 OnlyIfContradicted = onlyIfContradicted,

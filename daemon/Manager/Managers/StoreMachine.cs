@@ -34,7 +34,8 @@ internal static class StoreMachine
         { Kind: StoreKind.External } facts => (state, facts.IsOpen ? StoreAction.Wait : StoreAction.Open),
         { OthersServe: true } when state.Phase == StorePhase.Diverged => (state, StoreAction.Join),
         _ when state.Phase == StorePhase.Diverged => Check(state with { Phase = StorePhase.Troubled }),
-        { Kind: StoreKind.None } or { IsSuperseded: true } or { IsContradicted: true } => Join(state),
+        { Kind: StoreKind.None } or { IsContradicted: true } => Join(state),
+        _ when state.IsSuperseded => Join(state),
         { Kind: StoreKind.Embedded } => (state, StoreAction.Wait),
         { IsOpen: false, IsDataMissing: false, Generation: > 0 } facts
             when state.InspectedAt is null && (!facts.IsRunning || state.Phase == StorePhase.Troubled) =>

@@ -67,8 +67,8 @@ internal sealed record StoreFacts
     public bool IsDataMissing { get; init; }
     public bool HasQuorum { get; init; }
 
-    /// <summary>Another store serves a later generation.</summary>
-    public bool IsSuperseded { get; init; }
+    /// <inheritdoc cref="IOtherManagers.NewestElsewhere"/>
+    public long NewestElsewhere { get; init; }
 
     /// <inheritdoc cref="MemberDivergence"/>
     public bool IsContradicted { get; init; }
@@ -104,6 +104,9 @@ internal sealed record StoreState
     public bool KeepsCrashing => Crashes >= MaxCrashes;
 
     public bool IsBroken => Facts.IsDataMissing || (KeepsCrashing && !Facts.IsRunning);
+
+    /// <summary>Another store serves a later generation. Any store is better than a broken one, however late its generation was.</summary>
+    public bool IsSuperseded => Facts.Generation > 0 && Facts.NewestElsewhere > (IsBroken ? 0 : Facts.Generation);
 }
 
 internal closed record StoreInput

@@ -162,6 +162,27 @@ internal static class RestoreScenarios
         await s.DoAsync(s.Commands.RemoveNodeAsync(s[1], "node3"));
     }
 
+    [Cluster(3, 0)]
+    public static async Task A_member_that_hears_once_of_a_restored_store_is_not_rebuilt_from_its_own(Script s)
+    {
+        var report = s[1].Daemon!.Manager!.Peers.Last(s[3].Daemon!.Self.NodeId)!.Value.Report;
+        var restored = report with { NodeId = "gone", Address = null, StoreToken = "restored", Incarnation = report.Incarnation + 1 };
+
+        // At one of these times, the report expires while the member stops its etcd and reads its data.
+        for (var delay = 2.0; delay <= 4; delay += 0.5)
+        {
+            s.Faults.ClosePorts(s[1], EtcdPeerPort);
+            s.Faults.Reboot(s[1]);
+            await s.WaitAsync(5);
+            s[1].Daemon!.Manager!.Peers.Take(restored);
+            await s.WaitAsync(delay);
+            s.Faults.Heal();
+            await s.WaitAsync(10);
+        }
+
+        s.Faults.Reboot(s[1]);
+    }
+
     [Cluster(1, 1)]
     public static async Task A_manager_whose_promotion_a_restore_undoes_saves_its_registry(Script s)
     {
