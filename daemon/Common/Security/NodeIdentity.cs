@@ -77,6 +77,7 @@ public sealed class NodeIdentity : IDisposable
         Certificate = certificate;
         CertificateContext = SslStreamCertificateContext.Create(certificate, null, offline: true);
         Authorities = authorities;
+        CertifiedRole = CertificateSubject.Of(certificate)?.Role;
         TrustHash = TrustBundle.Hash(authorities);
         Issuer = TrustBundle.Issuer(certificate, authorities) is { } issuer ? TrustBundle.Fingerprint(issuer) : "";
     }
@@ -85,6 +86,9 @@ public sealed class NodeIdentity : IDisposable
 
     /// <summary>With its private key.</summary>
     public X509Certificate2 Certificate { get; }
+
+    /// <summary>The role in <see cref="Certificate"/>. A node that joins again gets its token's, before its membership changes.</summary>
+    public NodeRole? CertifiedRole { get; }
 
     /// <summary><see cref="Certificate"/>, ready to be shown: made once, since it looks for a chain among the machine's CAs.</summary>
     public SslStreamCertificateContext CertificateContext { get; }

@@ -105,7 +105,9 @@ internal sealed partial class CertificateKeeper(
         }
         // Of a new CA only once all trust it, which is when the managers say that it signs.
         var hasOldIssuer = answer?.Issuer is { } issuer && answer.Trust == Identity.TrustHash && issuer != Identity.Issuer;
-        if (hasOldIssuer || CertificateAuthority.IsDueForRenewal(Identity.Certificate, now) || !IsNamed(Identity))
+        // It has joined again with the token for another role, and the registry has kept the old one.
+        var hasOtherRole = Identity.CertifiedRole != Identity.Membership.Role && isConnected();
+        if (hasOldIssuer || hasOtherRole || CertificateAuthority.IsDueForRenewal(Identity.Certificate, now) || !IsNamed(Identity))
             await RenewAsync(stop);
     }
 

@@ -50,6 +50,7 @@ internal sealed partial class Member : IAsyncDisposable
     private WebApplication? _remote;
     private string? _notListening;
     private long _listenedAt;
+    private bool _hasManagerRoutes;
     private readonly TlsTransport _transport;
     private readonly CertificateKeeper _certificates;
 
@@ -121,6 +122,9 @@ internal sealed partial class Member : IAsyncDisposable
     public MemberReports Reports { get; }
 
     public NodeIdentity Identity => _identity.Current;
+
+    /// <summary>Other nodes take whoever has a manager's certificate for a manager, and try the next one only after a 503.</summary>
+    private bool NeedsManagerRoutes => Manager is not null || Identity.CertifiedRole == NodeRole.Manager;
 
     public RecoveryFindings Recovery =>
         new(Local, Agent.Heartbeat, Agent.Registry.Session, Identity, _directory, Manager, _certificates.SigningFailure);
@@ -262,12 +266,12 @@ internal sealed partial class Member : IAsyncDisposable
     private async Task StartListenerAsync()
     {
         _listenedAt = _time.GetTimestamp();
+        _hasManagerRoutes = NeedsManagerRoutes;
         try
         {
             await ListenAsync(remote =>
             {
-                // Other nodes take whoever has a manager's certificate for a manager, and try the next one only after a 503.
-                if (Manager is not null || CertificateSubject.Of(Identity.Certificate)?.Role == NodeRole.Manager)
+                if (_hasManagerRoutes)
                     ManagerApi.Map(remote, () => Manager?.Services ?? _copy);
             });
             if (_notListening is not null)
@@ -323,8 +327,9 @@ internal sealed partial class Member : IAsyncDisposable
                 await StopListenerAsync();
                 await (role == NodeRole.Manager ? StartManagerAsync(null) : StartListenerAsync());
             }
-            else if (_remote is null && _time.GetElapsedTime(_listenedAt) >= ListenRetry)
+            else if (_remote is null ? _time.GetElapsedTime(_listenedAt) >= ListenRetry : NeedsManagerRoutes && !_hasManagerRoutes)
             {
+                await StopListenerAsync();
                 await StartListenerAsync();
             }
             return Look;

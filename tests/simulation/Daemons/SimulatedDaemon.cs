@@ -152,7 +152,8 @@ internal sealed class SimulatedDaemon
     {
         foreach (var route in _ownRoutes)
             yield return (route, new ApiServices(null));
-        foreach (var route in Self.Role == NodeRole.Manager ? ManagerRoutes.All : [])
+        var isManager = Self.Role == NodeRole.Manager || _identity.Current.CertifiedRole == NodeRole.Manager;
+        foreach (var route in isManager ? ManagerRoutes.All : [])
             yield return (route, Manager?.Services ?? _notOpen);
     }
 

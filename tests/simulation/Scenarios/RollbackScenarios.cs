@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Security;
 using static OverlayNet.Simulation.Machines.Lan;
 
 namespace OverlayNet.Simulation.Scenarios;
@@ -264,5 +265,21 @@ internal static class RollbackScenarios
 
         await s.WaitAsync(30);
         await s.ConvergeAsync();
+    }
+
+    [Cluster(3, 0)]
+    public static async Task A_worker_that_joins_again_as_a_manager_and_stays_demoted_gives_that_certificate_up(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.SetRoleAsync(s[1], s[3], NodeRole.Worker);
+        s.Faults.RollBack(s[1], s[2]);
+        await s.UntilStatusAsync(s[1], "has diverged");
+        await s.DoAsync(s.Commands.JoinAsync(s[3], s[1]));
+        NodeRole? Certified() => CertificateSubject.Of(s[3].Machine.Identity!.Current.Certificate)?.Role;
+        s.Expect(Certified() == NodeRole.Manager);
+
+        await s.ChooseAsync(s[1], take: null);
+
+        await s.UntilAsync(() => Certified() == NodeRole.Worker);
     }
 }
