@@ -13,6 +13,9 @@ internal sealed class SimulatedCluster : IAsyncDisposable
 
     // How long status must keep printing a command before it is run. The cluster may recover without it.
     private static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(8);
+
+    // After this long with only workers, every manager counts as lost.
+    private static readonly TimeSpan ManagerTimeout = TimeSpan.FromSeconds(30);
     private readonly Invariants _invariants;
 
     public SimulatedCluster(World world)
@@ -78,8 +81,10 @@ internal sealed class SimulatedCluster : IAsyncDisposable
         Faults.Heal();
         var (random, deadline) = (new Random(seed ?? 0), World.Now + TimeSpan.FromSeconds(MaxSecondsToConverge));
         var printedSince = new Dictionary<(Host, string), TimeSpan>();
+        var managedAt = World.Now;
         while (World.Violation is null && !await IsConvergedAsync())
         {
+            managedAt = World.Managers.Count > 0 ? World.Now : managedAt;
             var printed = Operator.Advice() is [_, ..] own ? own : Operator.Invitations();
             printedSince = printed.Distinct().ToDictionary(advice => advice, advice => printedSince.GetValueOrDefault(advice, World.Now));
             var due = printedSince.Where(advice => World.Now - advice.Value >= RepairDelay).Select(advice => advice.Key).ToList();
@@ -99,6 +104,12 @@ internal sealed class SimulatedCluster : IAsyncDisposable
             {
                 // The manual's way when no manager is left.
                 await CompleteAsync(Operator.RestoreAsync(empty, new RestoreRequest { File = Operator.Backup! }));
+            }
+            else if (World.Now - managedAt > ManagerTimeout && seed is not null)
+            {
+                // That needs a new host, so one of the workers gives its place.
+                Faults.Destroy(World.Hosts[random.Next(World.Hosts.Count)]);
+                _invariants.CheckDurability(isFault: true);
             }
             else if (World.Serving is { } serving && World.Hosts.Find(host => host.Daemon is null && IsListed(serving, host)) is { } lost)
             {
