@@ -28,6 +28,12 @@ public sealed record ManagersView
     /// <summary>The node is a manager with usable etcd data on its disk.</summary>
     public bool HasData { get; init; }
 
+    /// <summary>
+    /// The node is a manager that has had no working store for minutes, while other managers had one. It waits for those, so they must
+    /// not wait for it.
+    /// </summary>
+    public bool Stalled { get; init; }
+
     /// <summary>Identifies the managers' own etcd cluster; null with SQLite or an external etcd.</summary>
     public string? StoreToken { get; init; }
 

@@ -19,7 +19,7 @@ internal sealed record ProbedNode(Uri Address, ManagersView? View, DateTime? Oth
     /// <summary>The same, if it is this node that cannot accept it.</summary>
     public string? UntrustedId { get; init; }
 
-    /// <summary>That certificate is from an unknown CA, and was issued after this node's.</summary>
+    /// <summary>That certificate is a manager's, is from an unknown CA, and was issued after this node's.</summary>
     public bool IsFromNewerAuthority { get; init; }
 
     /// <summary>That certificate is from a trusted CA, and has only expired.</summary>
@@ -122,12 +122,13 @@ internal sealed class NodeProbe(IdentityHolder identity, INodeTransport transpor
             return new(address, null);
         var trusted = identity.Current.Authorities;
         var isIssued = TrustBundle.Issuer(shown, trusted, allowExpired: true) is not null;
-        var (isValid, id) = (isIssued && !HasExpired(shown), CertificateSubject.Of(shown)?.NodeId);
+        var (isValid, subject) = (isIssued && !HasExpired(shown), CertificateSubject.Of(shown));
         return new(address, null, await OtherAuthorityAsync(address, cancel))
         {
-            ShownId = id,
-            UntrustedId = isValid ? null : id,
-            IsFromNewerAuthority = !isIssued && shown.NotBefore > identity.Current.Certificate.NotBefore,
+            ShownId = subject?.NodeId,
+            UntrustedId = isValid ? null : subject?.NodeId,
+            IsFromNewerAuthority = !isIssued && subject?.Role == NodeRole.Manager
+                && shown.NotBefore > identity.Current.Certificate.NotBefore,
             HasExpired = isIssued,
             IsRenewedManager = isValid && IsOwnInvalid && ClusterTls.MemberOf(shown, trusted) is { Role: NodeRole.Manager },
         };

@@ -60,6 +60,7 @@ internal static class DiscoveryRoutes
             Serving = manager is { IsWorking: true, StoreProblem: null },
             RolledBack = manager?.Registry?.IsRolledBack == true,
             HasData = manager?.Store.HasData == true,
+            Stalled = manager?.IsStalled == true,
             BackupAt = manager is { IsWorking: false } ? manager.Backups.Newest?.TakenAt : null,
             StoreToken = manager?.Store.Record?.Token,
             AskerAddress = manager?.Registry?.Replica.State.Recovery.Expects(askerId) == false

@@ -118,7 +118,8 @@ internal sealed class RecoveryFindings(
             : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot, " +
                 $"or use 'overlaynet restore' with a file from {state}/backups on a host without the store setting"
             : own.Others.Serve ? "the other managers work, and lost or outdated data is rebuilt from them automatically; after two " +
-                $"minutes, check {state}/etcd.log and that the etcd ports are open between the managers"
+                $"minutes, check {state}/etcd.log and that the etcd ports are open between the managers; if they are, " +
+                "'overlaynet status' on another manager names the repair"
             : !own.IsStuck && (own.Store.Record is not null || Known.Managers.Count() != 1 || own.Store.Trouble.Length == 0)
                 ? "start any manager that is off; if the managers do not recover within a minute, this line names the repair"
             : WithoutMajority(own));
@@ -210,8 +211,13 @@ internal sealed class RecoveryFindings(
             yield return DoctorChecks.RecoveryConflict.Found(clash.Object, clash.Message, null, clash.Remedy).AsWarning();
         foreach (var node in Known.Managers.Where(node => node.Store == ManagerStores.Closed && node.Name != Name))
             yield return DoctorChecks.StoreManager.Found(node.Name, $"manager {node.Name} has no working store, so it does not vote",
-                null, "see 'overlaynet status' there");
+                null, "see 'overlaynet status' there" + (IsStalled(node)
+                    ? "; if that names no repair and its etcd ports are open, replace its store: demote it, and promote it again; " +
+                        $"first run: overlaynet node demote {node.Name}"
+                    : ""));
     }
+
+    private bool IsStalled(Node node) => ProbedNode.ViewsOf(directory.Recent.All).Any(view => view.Node == node.Name && view.Stalled);
 
     private Finding RolledBack(IReadOnlyList<string> newer)
     {

@@ -17,7 +17,7 @@ namespace OverlayNet.Daemon.Managers;
 internal sealed class ManagerPart : IAsyncDisposable
 {
     private static readonly TimeSpan SupervisePeriod = TimeSpan.FromSeconds(1), StuckAfter = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan OpenRetry = TimeSpan.FromMilliseconds(400);
+    private static readonly TimeSpan OpenRetry = TimeSpan.FromMilliseconds(400), StalledAfter = TimeSpan.FromMinutes(2);
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
     private readonly IManagersNode _node;
@@ -32,7 +32,7 @@ internal sealed class ManagerPart : IAsyncDisposable
     private readonly StoreHandover _handover;
     private ManagerApiServices? _services;
     private TrustState? _trust;
-    private long _servedAt;
+    private long _servedAt, _outsideSince;
     private int _missedStatuses;
     private long? _timelineLoadedAt;
     private Registry.Store.Etcd.Wire.StatusResponse? _status;
@@ -42,7 +42,8 @@ internal sealed class ManagerPart : IAsyncDisposable
     {
         (_options, _identity, _node, _directory, _events, _host) = (options, identity, node, directory, events, host);
         var (time, clusterId) = (_time = host.Time, identity.Current.Membership.ClusterId);
-        (_divergence, _servedAt, _loops) = (new MemberDivergence(time), time.GetTimestamp(), new LoopGroup(time));
+        (_divergence, _loops) = (new MemberDivergence(time), new LoopGroup(time));
+        _servedAt = _outsideSince = time.GetTimestamp();
         _http = new HttpClient(host.Transport.ToManagers()) { Timeout = Timeout.InfiniteTimeSpan };
         Peers = new ManagerPeers(() => Known, Report, (beats, relayed) => Registry?.Heartbeats.HeardElsewhere(beats, relayed), _http, time);
         Others = new OtherManagers(clusterId, Peers, directory, node, _http, () => Store!, () => Known);
@@ -102,6 +103,9 @@ internal sealed class ManagerPart : IAsyncDisposable
 
     /// <summary>No manager that this one can reach has had a majority for much longer than an election takes.</summary>
     public bool IsStuck => !IsWorking && _time.GetElapsedTime(Volatile.Read(ref _servedAt)) > StuckAfter;
+
+    /// <inheritdoc cref="ManagersView.Stalled"/>
+    public bool IsStalled => StoreProblem is not null && _time.GetElapsedTime(Volatile.Read(ref _outsideSince)) > StalledAfter;
 
     /// <inheritdoc cref="ManagerStore.IsWorking"/>
     public bool IsWorking => Store.IsWorking;
@@ -288,6 +292,8 @@ internal sealed class ManagerPart : IAsyncDisposable
         Others.Observe();
         if (IsWorking || Others.Serve)
             Volatile.Write(ref _servedAt, _time.GetTimestamp());
+        if (StoreProblem is null || !Others.Serve || Store.IsExternal)
+            Volatile.Write(ref _outsideSince, _time.GetTimestamp());
         if (Store.Record is { } record)
             Supervisor.Guard("store health", "etcd's log", () => Store.Process.Maintain(record));
         if (Store.Etcd is not { } etcd)

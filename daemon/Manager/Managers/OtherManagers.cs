@@ -53,9 +53,9 @@ internal sealed class OtherManagers(string clusterId, ManagerPeers peers, Manage
     public bool IsServing(string nodeId) =>
         peers.Reports.Any(report => report.NodeId == nodeId && IsServing(report) && report.Revision > 0);
 
-    /// <summary>Whether a node answers, and has no store that it could serve, or only one from before an incarnation.</summary>
-    public bool IsBehind(string name, long incarnation) =>
-        directory.Views.Any(view => view.Node == name && !view.Serving && (!view.HasData || view.Position.Incarnation < incarnation));
+    /// <summary>Whether a node answers, and will serve no store from an incarnation on, so that waiting for it would never end.</summary>
+    public bool IsBehind(string name, long incarnation) => directory.Views.Any(view =>
+        view.Node == name && !view.Serving && (!view.HasData || view.Stalled || view.Position.Incarnation < incarnation));
 
     public Task<StoreJoinResponse> JoinAsync(StoreJoinRequest request, CancellationToken cancel) =>
         node.JoinStoreAsync(request, http, MajorityGeneration, cancel);

@@ -8,6 +8,7 @@ using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Simulation.Etcd;
 using OverlayNet.Simulation.Machines;
 using OverlayNet.Simulation.Time;
 
@@ -41,9 +42,12 @@ internal sealed class Host(Lan lan, Machine machine, bool isTraced)
     public Dictionary<string, Endpoint> Containers { get; } = [];
 
     /// <summary>Of the etcd data on its disk, whatever the daemon believes; null: it has none.</summary>
-    public RegistryPosition? StoredPosition =>
+    public LogEntry? StoredLog =>
         Daemon?.Manager?.Store.Record is { } record && Disk.Stores.GetValueOrDefault(record.DataDirectory) is { IsDamaged: false } data
-            ? new(record.Incarnation, data.Log.Revision) : null;
+            ? data.Log : null;
+
+    /// <inheritdoc cref="StoredLog"/>
+    public RegistryPosition? StoredPosition => StoredLog is { } log ? new(Daemon!.Manager!.Store.Record!.Incarnation, log.Revision) : null;
 
     /// <summary>Called with each daemon before it does anything.</summary>
     public event Action<SimulatedDaemon>? Starting;

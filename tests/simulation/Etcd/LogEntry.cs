@@ -31,6 +31,9 @@ internal sealed class LogEntry
     public ImmutableList<ulong> Removed { get; private init; } = [];
     public IReadOnlyList<Event> Events { get; private init; } = [];
 
+    /// <summary>The entry that made this revision.</summary>
+    public LogEntry LastChange => Back(entry => entry.Previous?.Revision != Revision);
+
     // In the order of their bytes.
     private KeyValue[] Keys { get; init; } = [];
 

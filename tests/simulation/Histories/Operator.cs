@@ -117,6 +117,7 @@ internal sealed class Operator(World world)
            let words = command.Split(' ')
            where words is not ["node", "rm", ..] || words.All(IsGone)
            where words is not ["recover", ..] || words.All(word => IsGone(word) || IsExpiredWithoutData(word))
+           where words is not ["node", "demote", var name] || CannotCatchUp(name, host)
            select (host, command),
     ];
 
@@ -143,6 +144,7 @@ internal sealed class Operator(World world)
             ["converge", "--take", var name] when Ledger.Repairs.Count % 2 == _networks % 2 => ConvergeAsync(host, new() { Take = name }),
             ["converge", ..] => ConvergeAsync(host, new() { Keep = true }),
             ["node", "rm", "--force", .. var names] => Task.WhenAll(names.Select(name => RemoveNodeAsync(host, name))),
+            ["node", "demote", var name] => SetRoleAsync(host, world.Hosts.Find(other => other.Name == name)!, NodeRole.Worker),
             ["join", .., var address] => JoinAsync(host, world.Hosts.Find(other => address.StartsWith($"{other.Machine.Host}:"))!),
             ["attach", .., "--name", var name, "--interface", _] => Task.Run(() => host.StopContainer(name)),
             _ => Task.Run(() => world.Fail("convergence", $"{host.Name} prints a command that nobody knows: {command}")),
@@ -202,6 +204,14 @@ internal sealed class Operator(World world)
     /// <summary>Such a manager cannot tell the others that it has no data, but its <c>status</c> says so.</summary>
     private bool IsExpiredWithoutData(string name) => world.Managers.Exists(host => host.Name == name
         && !host.Daemon!.Manager!.Store.HasData && host.Machine.Identity!.Current.Certificate.NotAfter < world.Lan.Clock.UtcNow);
+
+    /// <summary>
+    /// Whether a member's log contradicts the manager's only after its last change of the registry. The command is printed for any store
+    /// that stays closed, but any other needs its ports opened, or has to be rebuilt without a command.
+    /// </summary>
+    private bool CannotCatchUp(string name, Host manager) =>
+        world.Hosts.Find(host => host.Name == name)!.StoredLog is { } own && manager.StoredLog is { } log
+        && !log.Continues(own) && log.Continues(own.LastChange);
 
     private sealed class EndOfChoice : IDisposable
     {

@@ -1,0 +1,63 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Simulation.Scenarios;
+
+/// <summary>Managers that would wait for each other for ever.</summary>
+internal static class StalledScenarios
+{
+    [Cluster(3, 0)]
+    public static async Task A_member_that_hangs_with_intact_data_is_replaced_by_the_printed_command(Script s)
+    {
+        // Its log gets an election that the majority loses. By the length of that log, the fake etcd hangs or crashes.
+        while (s[3].StoredLog!.Index % 2 != 0)
+            await s.DoAsync(s.Commands.RotateTokenAsync(s[1]));
+        s.Faults.SnapshotDisks();
+        var before = s[3].StoredLog;
+        s.Faults.PowerOff(s[1]);
+        await s.UntilAsync(() => s[3].StoredLog != before);
+        s.Faults.PowerOff(s[3]);
+        s.Faults.RollBack(s[1], s[2]);
+        await s.WaitAsync(10);
+
+        s.Faults.Boot(s[3]);
+
+        await s.WaitAsync(60);
+        await s.RepairAsync(s[2], "node demote node3");
+        await s.UntilAsync(() => s[3].Daemon!.Manager is null);
+        await s.SetRoleAsync(s[2], s[3], NodeRole.Manager);
+    }
+
+    [Cluster(3, 0)]
+    public static async Task Rolled_back_managers_do_not_wait_for_a_newer_one_that_waits_for_them(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.CreateNetworkAsync(s[2]);
+        s.Faults.PowerOff(s[2]);
+        s.Faults.RollBack(s[1], s[3]);
+        await s.WaitAsync(10);
+        await s.DoAsync(s.Commands.SetRoleAsync(s[1], s[2], NodeRole.Worker));
+
+        s.Faults.Boot(s[2]);
+
+        await s.UntilStatusAsync(s[1], "manager node2 has newer data");
+        await s.WaitAsync(60);
+        await s.ChooseAsync(s[1], take: s[2]);
+        await s.ConvergeAsync();
+        s.Expect(s.Registry.Networks.Values.Any(network => network.Name == "net1"));
+    }
+
+    [Cluster(2, 0)]
+    public static async Task A_manager_does_not_leave_the_repair_to_a_worker_with_a_newer_CA(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.DoAsync(s.Commands.RotateAuthorityAsync(s[1]));
+        await s.WaitAsync(60);
+        await s.SetRoleAsync(s[1], s[2], NodeRole.Worker);
+
+        s.Faults.RollBack(s[1]);
+
+        await s.RepairAsync(s[1], "recover");
+        await s.RepairAsync(s[2], "join");
+        await s.ChooseAsync(s[1], take: s[2]);
+    }
+}
