@@ -14,10 +14,12 @@ internal static class StoreMachine
         StoreInput.Checked(var facts) => Check(Observe(state, facts)),
         StoreInput.Asked(var standing) => Judge(state, standing),
         StoreInput.Joined => (new StoreState(), StoreAction.Open),
-        StoreInput.Diverged => (state with { Phase = StorePhase.Diverged }, StoreAction.Wait),
+        StoreInput.Diverged =>
+            (state with { Phase = StorePhase.Diverged, InspectedAt = state.InspectedAt ?? state.Facts.Now }, StoreAction.Wait),
         StoreInput.Intact => Continue(state with { Phase = StorePhase.Troubled, IsIntact = true }),
         StoreInput.NotJoined when state.Phase == StorePhase.Diverged => (state, StoreAction.Wait),
-        StoreInput.Working => (state with { Phase = StorePhase.Serving, FailingSince = null }, StoreAction.Wait),
+        StoreInput.Working =>
+            (state with { Phase = StorePhase.Serving, FailingSince = null, InspectedAt = null, HasExited = false }, StoreAction.Wait),
         StoreInput.Replaced => (new StoreState { Phase = StorePhase.Serving }, StoreAction.Wait),
         StoreInput.NotJoined or StoreInput.Failed => (state with { Phase = StorePhase.Troubled }, StoreAction.Wait),
     };
@@ -26,7 +28,14 @@ internal static class StoreMachine
     {
         var since = facts.IsRunning ? state.RunningSince ?? facts.Now : (TimeSpan?)null;
         var crashes = facts.HasCrashed ? state.Crashes + 1 : facts.Now - since > StableAfter ? 0 : state.Crashes;
-        return state with { Facts = facts, RunningSince = since, Crashes = crashes, FailingSince = state.FailingSince ?? facts.Now };
+        return state with
+        {
+            Facts = facts,
+            RunningSince = since,
+            Crashes = crashes,
+            FailingSince = state.FailingSince ?? facts.Now,
+            HasExited = state.HasExited || !facts.IsRunning,
+        };
     }
 
     private static (StoreState, StoreAction) Check(StoreState state) => state.Facts switch
@@ -37,13 +46,17 @@ internal static class StoreMachine
         { Kind: StoreKind.None } or { IsContradicted: true } => Join(state),
         _ when state.IsSuperseded => Join(state),
         { Kind: StoreKind.Embedded } => (state, StoreAction.Wait),
-        { IsOpen: false, IsDataMissing: false, Generation: > 0 } facts
-            when state.InspectedAt is null && (!facts.IsRunning || state.Phase == StorePhase.Troubled) =>
+        { IsDataMissing: false, Generation: > 0 } facts when state.InspectedAt is null && IsPositionUnknown(state) =>
             (state with { InspectedAt = facts.Now }, StoreAction.Inspect),
         _ when state.IsBroken || state.Phase == StorePhase.Troubled => (state, StoreAction.AskOthers),
         { IsOpen: true, HasQuorum: false } => (state, StoreAction.AskOthers),
         _ => Continue(state),
     };
+
+    /// <summary>A member that starts without a majority answers nobody, so only its disk says how far it has come.</summary>
+    private static bool IsPositionUnknown(StoreState state) => state.Facts.IsOpen
+        ? state is { HasExited: true, Facts: { HasQuorum: false, OthersServe: false } }
+        : state.HasExited || state.Phase == StorePhase.Troubled;
 
     /// <summary>Decides whether the others work without this member, and it cannot return with the data that it has.</summary>
     private static (StoreState, StoreAction) Judge(StoreState state, Standing standing)

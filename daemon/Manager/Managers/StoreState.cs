@@ -95,7 +95,10 @@ internal sealed record StoreState
     public TimeSpan? FailingSince { get; init; }
     public TimeSpan? RunningSince { get; init; }
 
-    /// <summary>When the data of the member, which is not open yet, was read from the disk.</summary>
+    /// <summary>etcd has been seen stopped since the member last served.</summary>
+    public bool HasExited { get; init; }
+
+    /// <summary>When the member's data was read from the disk; null: not since it last served.</summary>
     public TimeSpan? InspectedAt { get; init; }
 
     /// <summary>The others have found that data to be an earlier state of theirs.</summary>

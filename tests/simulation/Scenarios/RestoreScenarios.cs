@@ -29,6 +29,21 @@ internal static class RestoreScenarios
     }
 
     [Cluster(3, 0)]
+    public static async Task A_member_that_exits_right_after_a_change_counts_as_newer(Script s)
+    {
+        s.Faults.PowerOff(s[3]);
+        await s.WaitAsync(5);
+        await s.DoAsync(s.Commands.RotateTokenAsync(s[1]));
+        s[2].Machine.Etcd!.Exit("killed");
+        s.Faults.LoseStore(s[1]);
+        s.Faults.ClosePorts(s[2], EtcdPeerPort);
+        s.Faults.Boot(s[3]);
+        await s.WaitAsync(40);
+
+        await s.RefusedAsync(s.Commands.RecoverAsync(s[3], []), "manager node2 has newer cluster state");
+    }
+
+    [Cluster(3, 0)]
     public static async Task A_majority_keeps_its_store_when_a_manager_that_was_cut_off_has_recovered(Script s)
     {
         s.Faults.ClosePorts(s[3], ApiPort, EtcdClientPort, EtcdPeerPort);

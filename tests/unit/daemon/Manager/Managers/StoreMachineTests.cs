@@ -71,6 +71,20 @@ public sealed class StoreMachineTests
     }
 
     [Fact]
+    public void A_member_that_has_exited_is_read_once_if_no_majority_is_left()
+    {
+        var open = Member with { IsOpen = true };
+        Assert.Equal(StoreAction.AskOthers, Check(open));
+        Assert.Equal(StoreAction.Maintain, Check(open with { IsRunning = false, HasQuorum = true }));
+        Assert.Equal(StoreAction.AskOthers, Check(open with { OthersServe = true }));
+
+        Assert.Equal([StoreAction.Inspect, StoreAction.AskOthers], [Check(open), Check(open)]);
+
+        Step(new StoreInput.Working());
+        Assert.Equal([StoreAction.AskOthers, StoreAction.Inspect], [Check(open), Check(open with { IsRunning = false })]);
+    }
+
+    [Fact]
     public void Three_crashes_in_a_row_count_as_damage()
     {
         var crashed = Member with { IsRunning = false, HasCrashed = true };
