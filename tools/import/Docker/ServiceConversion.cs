@@ -77,6 +77,9 @@ internal sealed class ServiceConversion
         TraefikSetup.Note(service, labels, targets.Union(exposed).Count(), Existing(service), _into);
         _listing.CheckTraefikNames(service, labels, problems);
         var listing = _listing.Settings(service, _names[service], labels, Existing(service));
+        if (moved.Exists(port => port.Protocol == "udp") && networks.Count(network => !network.IsInternal) > 1)
+            _into.Change(service.Place, $"service '{service.Name}' may see a node's address instead of the address of its UDP clients",
+                $"to keep their address, give '{entry!.Name}' its default route, or put it on no other network that is not internal");
         var ownNames = new List<string> { service.Name };
         var (wanted, copies) = (WantedAliases(service), networks.Count - 1L);
         _into.Input.Budget.Repeat(service.Place, copies * (labels.Count + targets.Count + exposed.Count),

@@ -42,6 +42,17 @@ public sealed class ClientAddressImportTests : ImportFixture
     }
 
     [Theory]
+    [InlineData("{}", true)]
+    [InlineData("{internal: true}", false)]
+    public async Task A_UDP_server_that_may_answer_through_another_network_gets_a_note(string second, bool hasNote)
+    {
+        var file = Write("compose.yaml",
+            $"services: {{dns: {{ports: ['5353:53/udp'], networks: [a, b]}}}}\nnetworks: {{a: {{}}, b: {second}}}");
+
+        Assert.Equal(hasNote, (await Import("compose", "-p", "shop", file)).Notes.Contains("its UDP clients", StringComparison.Ordinal));
+    }
+
+    [Theory]
     [InlineData("", "scheduler wlc (keepalived's default) cannot count the connections of real servers, so wrr")]
     [InlineData("lb_algo lc\npersistence_timeout 60", "scheduler lc cannot count the connections of real servers, so mh")]
     public async Task Keepaliveds_counting_schedulers_get_a_note(string settings, string note) => Assert.Contains(note,
