@@ -14,4 +14,22 @@ public static class Releases
         Path.Combine(Tree.Root, "tests/unit/promises/released", release, name);
 
     public static PromiseList List(string release, string name) => PromiseList.Read(System.IO.File.ReadLines(File(release, name)));
+
+    /// <summary>The directory with the programs of a commit, which are built once.</summary>
+    public static string Programs(string revision)
+    {
+        var commit = Commands.Run("git", "-C", Tree.Root, "rev-parse", revision).Succeeded().Text;
+        var tree = Directory.CreateDirectory($"/var/cache/overlaynet-test/release-{commit}").FullName;
+        // Releases since a08996e build a package, which the virtual machines and the data path benchmark use too.
+        if (All.Skip(1).Any(release => commit.StartsWith(release, StringComparison.Ordinal)))
+        {
+            var package = Commands.Run(TimeSpan.FromMinutes(14), Path.Combine(Tree.Root, "tools/lib/released-package"), commit);
+            Commands.Run("dpkg-deb", "--extract", package.Succeeded().Text, tree).Succeeded();
+            return Path.Combine(tree, "usr/lib/overlaynet");
+        }
+        Commands.Run("bash", "-c", "git -C \"$0\" archive $1 | tar -xC $2", Tree.Root, commit, tree).Succeeded();
+        Commands.Run(TimeSpan.FromMinutes(14), "env", $"CustomBeforeDirectoryBuildTargets={Tree.Library("released.targets")}",
+            Path.Combine(tree, "tools", "build")).Succeeded();
+        return Path.Combine(tree, "out");
+    }
 }
