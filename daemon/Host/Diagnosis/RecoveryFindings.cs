@@ -57,7 +57,7 @@ internal sealed class RecoveryFindings(
             return DoctorChecks.CertificateExpired.Found(Name, $"this node's certificate expired at {end:u}", null,
                 Renewal(other?.Address));
         var isOutdated = manager is { IsWorking: true }
-            ? other?.OtherAuthoritySince > identity.Authorities.Max(authority => authority.NotBefore) || HasNewerData(other)
+            ? other?.OtherAuthoritySince > identity.Authorities[0].NotBefore || HasNewerData(other)
             : local.Follower.Stale || heartbeat.Trouble is not null;
         return other is null || !isOutdated ? null : DoctorChecks.CertificateAuthority.Found(Name,
             $"the manager at {other.Address.Authority} has another CA than this node, after a restore or rollback across a CA rotation",

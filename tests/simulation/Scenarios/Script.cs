@@ -84,6 +84,13 @@ internal sealed class Script(SimulatedCluster cluster)
         Expect(true);
     }
 
+    /// <summary>Ends all faults, and expects one registry from the commands that <c>status</c> prints.</summary>
+    public async Task FollowStatusAsync()
+    {
+        await cluster.ConvergeAsync(seed: 1);
+        Expect(true);
+    }
+
     /// <summary>Creates a network, and gives the nodes time to save it.</summary>
     /// <returns>Tells whether the registry has it.</returns>
     public async Task<Func<bool>> CreateNetworkAsync(Host manager)

@@ -60,4 +60,23 @@ internal static class StalledScenarios
         await s.RepairAsync(s[2], "join");
         await s.ChooseAsync(s[1], take: s[2]);
     }
+
+    [Cluster(3, 0)]
+    public static async Task A_manager_that_recovers_in_the_middle_of_a_CA_rotation_joins_those_that_have_finished_it(Script s)
+    {
+        await s.DoAsync(s.Commands.RotateAuthorityAsync(s[1]));
+        await s.UntilAsync(() => s[1].Machine.Identity!.Current.Authorities.Count == 2);
+        s.Faults.SnapshotDisks();
+        await s.WaitAsync(60);
+        s.Faults.PowerOff(s[2]);
+        s.Faults.PowerOff(s[3]);
+        s.Faults.RollBack(s[1]);
+        await s.WaitAsync(30);
+        await s.DoAsync(s.Commands.RecoverAsync(s[1], ["node2", "node3"]));
+
+        s.Faults.Heal();
+
+        await s.RepairAsync(s[1], "join");
+        await s.FollowStatusAsync();
+    }
 }
