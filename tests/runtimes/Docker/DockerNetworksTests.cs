@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.Json.Nodes;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Balancing;
@@ -50,8 +51,9 @@ public abstract class DockerNetworksScenarios(DockerCluster cluster)
 
         var connections = services.SelectMany(_ => cluster.Hosts, (service, host) => Connect(host.Node.Address, service.Port)).ToList();
 
-        var clients = _one.Exec("kept", "netstat", "-tnW").Lines.Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
-            .Where(columns => columns[^1] == "ESTABLISHED").Select(columns => columns[4].Split(':')[^2]);
+        var sandbox = _one.Inspect("kept")["NetworkSettings"]!["SandboxKey"];
+        var clients = Commands.Run("nsenter", $"--net={sandbox}", "ss", "-Htn", "state", "established").Succeeded().Lines
+            .Select(line => IPEndPoint.Parse(line.Trim().Split(' ')[^1]).Address.MapToIPv4().ToString());
         Assert.Equal(connections.Select(_ => ServiceCluster.OutsideAddress), clients);
         connections.ForEach(connection => connection.Dispose());
     }
