@@ -153,7 +153,7 @@ public sealed class PreviousReleaseTests
         var (present, earlier) = (managers.Nodes[0], managers.Nodes[1]);
         ManagersCluster.UntilVoters(present, 3);
         present.Cli("network", "create", "catalog");
-        present.Cli("service", "create", "--network", "catalog", "--unlisted", "--catalog-name", "site", "web");
+        present.Cli("service", "create", "--network", "catalog", "--unlisted", "--catalog-name", "site", "shop");
         present.Cli("catalog-token", "create", "proxy");
         var obstacles = present.TryCli("cluster", "downgrade", "--check", "--to", "0.3").Output;
         Assert.All(["--unlisted", "--catalog-name", "catalog-token proxy"],
@@ -162,11 +162,12 @@ public sealed class PreviousReleaseTests
         earlier.Stop();
         earlier.Programs = Releases.Programs(Releases.Of10d5ecc1);
         earlier.Start();
-        Wait.Until("the earlier manager changes the service", () => earlier.TryCli("service", "update", "--alias", "www", "web").Code == 0);
+        ManagersCluster.UntilVoters(earlier, 3);
+        earlier.Cli("service", "update", "--alias", "www", "shop");
 
         Wait.Until("its release is known", () => !$"{present.Get($"/v1/nodes/{earlier.Name}")["features"]}".Contains("catalog-access"));
-        Wait.Until("the change is known", () => $"{present.Get("/v1/services/web")["aliases"]}".Contains("www"));
-        var service = present.Get("/v1/services/web");
+        Wait.Until("the change is known", () => $"{present.Get("/v1/services/shop")["aliases"]}".Contains("www"));
+        var service = present.Get("/v1/services/shop");
         Assert.Equal((true, "site"), ((bool?)service["unlisted"], (string?)service["catalogName"]));
         string[][] refused = [["catalog-token", "create", "other"], ["service", "create", "--network", "catalog", "--unlisted", "other"]];
         Assert.All(refused, command => Assert.Contains("earlier release", present.TryCli(command).Error, StringComparison.Ordinal));
