@@ -77,6 +77,15 @@ public sealed class ClusterNode
     /// <summary>SIGTERM, and waits for its end.</summary>
     public void Stop() => Cluster.Script("stop", _cluster.Directory, Cluster.Number(Index));
 
+    /// <summary>Upgrades or downgrades the daemon.</summary>
+    /// <param name="programs">As <see cref="Programs"/>.</param>
+    public void RestartWith(string? programs)
+    {
+        Stop();
+        Programs = programs;
+        Start();
+    }
+
     /// <summary>SIGKILL, and waits for its end.</summary>
     public void Kill() => Cluster.Script("kill", _cluster.Directory, Cluster.Number(Index));
 

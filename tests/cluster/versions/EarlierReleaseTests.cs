@@ -35,9 +35,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
             {
                 foreach (var node in managers.Nodes)
                 {
-                    node.Stop();
-                    node.Programs = programs;
-                    node.Start();
+                    node.RestartWith(programs);
                     ManagersCluster.UntilVoters(node, 3);
                     var name = $"r{round}{(programs is null ? "n" : "o")}{node.Index}";
                     var container = managers.Cluster.Attach(name, node, ManagersCluster.Network);
@@ -106,7 +104,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         var earlier = Releases.Programs(commit);
         using var cluster = Cluster.Start(2);
         var (manager, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
-        Restart(worker, earlier);
+        worker.RestartWith(earlier);
         manager.Cli("network", "create", "app");
         manager.Cli("service", "create", "--network", "app", "web");
         cluster.Attach("web1", worker, "app", "web").Remove();
@@ -114,23 +112,16 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         using var upstream = cluster.ServeUpstreamDns();
         cluster.Nodes.Take(1).UntilHealth("node node2", "ok");
 
-        Restart(worker, null);
+        worker.RestartWith(null);
         Assert.Equal(since, cluster.Nodes.UntilHealth("service web", "down"));
-        Restart(manager, earlier);
+        manager.RestartWith(earlier);
         if (IsBefore10d5ecc1(commit))
             Wait.Until("the summary is stale",
                 () => $"{worker.Summary()["staleReason"]}".Contains("earlier release", StringComparison.Ordinal));
         else
             Assert.Equal(since, cluster.Nodes.UntilHealth("service web", "down"));
-        Restart(manager, null);
+        manager.RestartWith(null);
         Assert.Equal(since, cluster.Nodes.UntilHealth("service web", "down"));
-
-        static void Restart(ClusterNode node, string? programs)
-        {
-            node.Stop();
-            node.Programs = programs;
-            node.Start();
-        }
     }
 
     [Fact]
@@ -170,9 +161,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         foreach (var programs in new[] { earlier, null, earlier })
         {
             var before = Key();
-            node.Stop();
-            node.Programs = programs;
-            node.Start();
+            node.RestartWith(programs);
             world.UntilEcho();
             Assert.Equal(before, Key());
             // The next release starts on a key that this one has stored.
@@ -193,9 +182,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         using var traffic = Recovery.Traffic(sites[1].Client, sites[1].Client.Exec("dig", "+short", "web-dc2").Text);
         foreach (var (programs, name) in new[] { (Releases.Programs(Releases.OfA08996e), "earlier"), (null, "present") })
         {
-            node.Stop();
-            node.Programs = programs;
-            node.Start();
+            node.RestartWith(programs);
             other.Cli("service", "create", "--network", "app", "--port", "80", "--export", "dc1", name);
             sites.Cluster.AddBackend($"{name}-1", other, "app", name);
             Wait.Until($"{name} is imported", () => home.TryCli("service", "import", $"dc2:app/{name}").Code == 0);
@@ -213,9 +200,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
     {
         using var sites = new Sites(1, 2);
         var node = sites[site].Manager;
-        node.Stop();
-        node.Programs = Releases.Programs(Releases.OfA08996e);
-        node.Start();
+        node.RestartWith(Releases.Programs(Releases.OfA08996e));
         Wait.Until("the registry answers", () => node.TryCli("token", "ls").Code == 0);
 
         using var traffic = Recovery.Traffic(sites[1].Client, Gateways.Use(sites));
@@ -235,9 +220,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         List<string> Objects() => [.. ReleasedData.KindsWithId.SelectMany(
             kind => node.CliJson(kind, "ls").AsArray().Select(one => $"{kind} {one!["name"]}")).Order(StringComparer.Ordinal)];
         var before = Objects();
-        node.Stop();
-        node.Programs = null;
-        node.Start();
+        node.RestartWith(null);
         Wait.Until("the registry answers", () => node.TryCli("token", "ls").Code == 0);
         Assert.Equal(before, Objects());
     }
@@ -270,9 +253,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         CommandResult Update(string option) => bed.Manager.TryCli("vip", "update", option, "front");
         void Run(ClusterNode node, string? programs)
         {
-            node.Stop();
-            node.Programs = programs;
-            node.Start();
+            node.RestartWith(programs);
             Wait.Until($"{node.Name} has reported its release", () => bed.Manager.TryCli("node", "inspect", node.Name) is { Code: 0 } shown
                 && shown.Output.Contains("vip-migration", StringComparison.Ordinal) == programs is null);
             bed.AwaitOwner(bed.First);

@@ -15,7 +15,7 @@ public sealed class PreviousReleaseTests
     {
         using var world = Recovery.OneManager(workers: 1);
         var (manager, worker) = (world.Nodes[0], world.Nodes[1]);
-        Downgrade(worker);
+        worker.RestartWith(Releases.Programs(Releases.Of10d5ecc1));
         manager.SaveDisk();
         manager.Cli("network", "create", "later");
         using var traffic = Recovery.Traffic(world.Populate(worker), "web");
@@ -26,16 +26,9 @@ public sealed class PreviousReleaseTests
         worker.Cli("network", "inspect", "later");
         Recovery.Keep(manager);
         Wait.Until("it follows", () => Recovery.Generation(worker) == Recovery.Generation(manager), Recovery.Limit);
-        Downgrade(manager);
+        manager.RestartWith(Releases.Programs(Releases.Of10d5ecc1));
         Recovery.Converge(manager, world.Nodes);
         Recovery.AssertUninterrupted(traffic);
-
-        static void Downgrade(ClusterNode node)
-        {
-            node.Stop();
-            node.Programs = Releases.Programs(Releases.Of10d5ecc1);
-            node.Start();
-        }
     }
 
     [Fact]
@@ -51,9 +44,7 @@ public sealed class PreviousReleaseTests
         ReachabilityTests.Drop(worker, "udp dport 4789");
         Wait.Until("both nodes have stored the path", () => cluster.Nodes.All(node => File.Exists($"{node.State}/reachability.json")));
 
-        worker.Stop();
-        worker.Programs = Releases.Programs(Releases.Of10d5ecc1);
-        worker.Start();
+        worker.RestartWith(Releases.Programs(Releases.Of10d5ecc1));
         ReachabilityTests.UntilServedBy(client.Netns, "http://web/", "web1");
         Commands.In(worker.Netns, "nft", "delete", "table", "inet", "fault").Succeeded();
 
@@ -75,9 +66,7 @@ public sealed class PreviousReleaseTests
 
         foreach (var programs in new[] { Releases.Programs(Releases.Of10d5ecc1), null })
         {
-            worker.Stop();
-            worker.Programs = programs;
-            worker.Start();
+            worker.RestartWith(programs);
             ReachabilityTests.UntilServedBy(cluster.Outside, $"http://{worker.Address}:8080/", "web1");
         }
 
@@ -104,9 +93,7 @@ public sealed class PreviousReleaseTests
         manager.Cli("service", "update", "--replicas", "0", "web");
         cluster.Nodes.ToList().ForEach(node => cluster.AddBackend($"web{node.Index}", node, "app", "web"));
 
-        worker.Stop();
-        worker.Programs = Releases.Programs(Releases.Of10d5ecc1);
-        worker.Start();
+        worker.RestartWith(Releases.Programs(Releases.Of10d5ecc1));
         Wait.Until("the manager knows",
             () => !manager.Get("/v1/nodes/node2")["features"]!.AsArray().Any(one => (string?)one == "placement"));
 
@@ -159,9 +146,7 @@ public sealed class PreviousReleaseTests
         Assert.All(["--unlisted", "--catalog-name", "catalog-token proxy"],
             text => Assert.Contains(text, obstacles, StringComparison.Ordinal));
 
-        earlier.Stop();
-        earlier.Programs = Releases.Programs(Releases.Of10d5ecc1);
-        earlier.Start();
+        earlier.RestartWith(Releases.Programs(Releases.Of10d5ecc1));
         ManagersCluster.UntilVoters(earlier, 3);
         earlier.Cli("service", "update", "--alias", "www", "shop");
 
@@ -184,9 +169,7 @@ public sealed class PreviousReleaseTests
         var id = (string)present.CliJson("token", "create", "--label", "rack=a", "worker")["id"]!;
         Assert.Contains($"token {id}", present.TryCli("cluster", "downgrade", "--check", "--to", "0.3").Output, StringComparison.Ordinal);
 
-        earlier.Stop();
-        earlier.Programs = Releases.Programs(Releases.Of10d5ecc1);
-        earlier.Start();
+        earlier.RestartWith(Releases.Programs(Releases.Of10d5ecc1));
         ManagersCluster.UntilVoters(earlier, 3);
         Wait.Until("the managers know",
             () => !present.Get("/v1/nodes/node2")["features"]!.AsArray().Any(one => (string?)one == "token-labels"));
