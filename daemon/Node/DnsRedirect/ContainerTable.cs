@@ -22,6 +22,7 @@ internal sealed class ContainerTable(RedirectedContainer container, IReadOnlyLis
     public static readonly IPAddress RelaySource = IPAddress.Parse("127.0.53.53");
 
     private const string ChooseChain = "choose-network";
+    private const int UdpChecksumAt = 6;
     private static readonly IPNetwork Loopback = IPNetwork.Parse("127.0.0.0/8");
 
     /// <summary>
@@ -45,7 +46,10 @@ internal sealed class ContainerTable(RedirectedContainer container, IReadOnlyLis
                 select ("queries to Docker's resolver", To(protocol).MatchDestination(Only(DockerDns.Resolver))
                     .MatchSource(Only(RelaySource), inverted: true).Verdict(NfVerdict.Jump(ChooseChain))))
             .With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat - 10),
-                container.Links.SelectMany(link => Masquerade(link.Gateway)))
+            [
+                .. container.Links.SelectMany(link => Masquerade(link.Gateway)),
+                .. dockerPorts.Where(docker => docker.Protocol == Udp).Select(docker => LateAnswer(docker.Port, checksLinks)),
+            ])
             .With(NfChain.Base("prerouting", "nat", NfHook.PreRouting, NatPriority),
                 from link in container.Links
                 from docker in dockerPorts
@@ -70,6 +74,19 @@ internal sealed class ContainerTable(RedirectedContainer container, IReadOnlyLis
         var rule = SetDestination(new NfExpressions(), link.Address).DestinationType(NfCompare.Equal, Local);
         SetDestination(rule, new IPAddress(broadcast)).DestinationType(NfCompare.Equal, Broadcast);
         return ("redirect if this network is up", Redirect(SetDestination(rule, DockerDns.Resolver), link));
+    }
+
+    /// <summary>
+    /// An answer whose flow was deleted by <see cref="Sandbox.ForgetBypassingFlows"/> starts a flow of its own. Docker's source NAT to
+    /// port 53 would make the socket's next queries count as replies in that flow, so they would never reach the redirect.
+    /// </summary>
+    private static (string, NfExpressions) LateAnswer(int dockerPort, bool writesPackets)
+    {
+        var rule = new NfExpressions().MatchL4Protocol(Udp).MatchSource(Only(DockerDns.Resolver)).MatchSourcePort((ushort)dockerPort);
+        return ("late answer of Docker's resolver", writesPackets
+            ? rule.Immediate(0, [0, (byte)DnsPorts.Standard])
+                .PayloadSet(NfPayloadBase.Transport, offset: 0, length: 2, register: 0, UdpChecksumAt, pseudoHeader: false)
+            : rule.Verdict(NfVerdict.Drop));
     }
 
     private static NfExpressions SetDestination(NfExpressions e, IPAddress address) =>

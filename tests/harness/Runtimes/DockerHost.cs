@@ -98,6 +98,20 @@ public sealed class DockerHost : IDisposable
 
     public void Kill() => End("KILL");
 
+    /// <summary>Stops dockerd with SIGSTOP for the time of an action.</summary>
+    public void WhileFrozen(Action action)
+    {
+        Commands.Run("kill", "-STOP", Pid(_dockerd!)).Succeeded();
+        try
+        {
+            action();
+        }
+        finally
+        {
+            Commands.Run("kill", "-CONT", Pid(_dockerd!)).Succeeded();
+        }
+    }
+
     public void Import(string image)
     {
         if (TryRun("image", "inspect", image).Code != 0)

@@ -439,6 +439,28 @@ public abstract class DockerDnsScenarios : IDisposable
     }
 
     [Fact]
+    public void A_socket_that_awaits_an_answer_from_Docker_gets_it_and_then_the_redirect()
+    {
+        Start("client", "--network-alias", "api");
+        _host.Node.Stop();
+        In("client", "nft", "delete", "table", "ip", "overlaynet-dns");
+        var (sandbox, own) = (Sandbox("client"), _host.Address("client", _network));
+        using var client = new OneSocketClient(sandbox);
+        Assert.Equal(own, client.Ask("api"));
+
+        _host.WhileFrozen(() =>
+        {
+            client.Send("api");
+            _host.Node.Start();
+            Wait.Until("a new socket gets the service VIP", () => Commands
+                .Run("nsenter", $"--net={sandbox}", "dig", "@127.0.0.11", "+short", "+tries=1", "+time=2", "api").Lines.Contains(_vip));
+        });
+
+        Assert.Equal(own, client.Receive());
+        Assert.Equal(_vip, client.Ask("api"));
+    }
+
+    [Fact]
     public void Neighbours_cannot_reach_what_listens_on_a_containers_loopback_address()
     {
         _host.Run("run", "-d", "--name", "target", "--network", _network, Images.Busybox, "httpd", "-f", "-p", "127.0.0.2:80");
