@@ -42,5 +42,12 @@ internal static class Rejoin
             "run 'overlaynet leave --force' on the joining host, then join it as a new node");
     }
 
+    /// <param name="proof">One that <see cref="Verify"/> has accepted.</param>
+    public static NodeRole? RoleOf(IdentityProof proof)
+    {
+        using var certificate = X509Certificate2.CreateFromPem(proof.Certificate);
+        return CertificateSubject.Of(certificate)?.Role;
+    }
+
     private static byte[] Statement(string csr) => Encoding.UTF8.GetBytes($"overlaynet rejoin\n{csr}");
 }

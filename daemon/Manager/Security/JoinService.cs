@@ -40,7 +40,8 @@ public sealed partial class JoinService(
             WitnessRules.CheckJoin(registry.Current, role, hasOwnStore: needsEtcd);
         if (member is null && role == NodeRole.Manager && needsEtcd)
             await CheckEtcdAsync(request, cancel);
-        role = member?.Role ?? role;
+        // A manager needs its certificate to open its own store, which may know of a promotion that this registry has lost.
+        role = role == NodeRole.Manager && request.Previous is { } proof && Rejoin.RoleOf(proof) == role ? role : member?.Role ?? role;
         var node = member ?? new Node
         {
             Id = previousId ?? Rebuilt(request)?.Id ?? RandomNumberGenerator.GetHexString(12, lowercase: true),

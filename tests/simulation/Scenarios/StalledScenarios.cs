@@ -79,4 +79,24 @@ internal static class StalledScenarios
         await s.RepairAsync(s[1], "join");
         await s.FollowStatusAsync();
     }
+
+    [Cluster(1, 1)]
+    public static async Task A_manager_can_open_its_store_after_joining_one_that_has_lost_its_promotion(Script s)
+    {
+        await s.DoAsync(s.Commands.BackupAsync(s[1]));
+        await s.DoAsync(s.Commands.RotateAuthorityAsync(s[1]));
+        await s.WaitAsync(60);
+        s.Faults.SnapshotDisks();
+        await s.SetRoleAsync(s[1], s[2], NodeRole.Manager);
+        s.Faults.PowerOff(s[1]);
+        s.Faults.LoseStore(s[2]);
+        await s.WaitAsync(5);
+        await s.DoAsync(s.RestoreAsync(s[2]));
+        s.Faults.RollBack(s[1]);
+        await s.WaitAsync(15);
+
+        await s.DoAsync(s.Commands.JoinAsync(s[2], s[1]));
+
+        await s.FollowStatusAsync();
+    }
 }
