@@ -55,6 +55,8 @@ public sealed class DivergenceTests
         Wait.Until("the majority works", () => other.TryCli("token", "rotate", "manager").Code == 0, Limit);
         other.Cli("network", "create", "later");
         var token = Token(other, "manager");
+        // Otherwise its agent may follow the majority after the reconnection, and is then listed on their side.
+        Wait.Until("its agent follows the recovered store", () => Generation(alone) > Generation(other), Limit, () => Status(alone));
 
         reconnect();
 
