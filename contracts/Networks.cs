@@ -6,7 +6,7 @@ namespace OverlayNet.Contracts;
 /// <summary>An overlay network.</summary>
 public sealed record Network
 {
-    private const int EncryptedBit = 1 << 24;
+    private const int EncryptedBit = 1 << 24, PolicyBit = 1 << 25;
 
     public required string Id { get; init; }
     public required string Name { get; init; }
@@ -16,14 +16,14 @@ public sealed record Network
     public int Vni { get; set; }
 
     /// <summary>
-    /// In JSON an encrypted network's VNI has bit 24 set. A daemon that does not know <see cref="Encrypted"/> would carry the network in
-    /// the clear; this way its kernel refuses the VXLAN device.
+    /// In JSON the VNI has bit 24 set if the network is encrypted, and bit 25 if it enforces a policy. A daemon that does not know those
+    /// would carry the network without them; this way its kernel refuses the VXLAN device.
     /// </summary>
     [JsonPropertyName("vni"), JsonRequired]
     public int StoredVni
     {
-        get => Encrypted ? Vni | EncryptedBit : Vni;
-        set => Vni = value & ~EncryptedBit;
+        get => Vni | (Encrypted ? EncryptedBit : 0) | (EnforcesPolicy ? PolicyBit : 0);
+        set => Vni = value & ~(EncryptedBit | PolicyBit);
     }
 
     /// <summary>The VNI was given, not allocated, so exports keep it. Earlier releases do not record this.</summary>
@@ -58,6 +58,12 @@ public sealed record Network
     /// <summary>After a restore, another network on its subnet was kept for running containers. Hosts reach that one.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Superseded { get; init; }
+
+    /// <summary>Null: it has no rules, and every mode is open.</summary>
+    public NetworkPolicy? Policy { get; init; }
+
+    [JsonIgnore]
+    public bool EnforcesPolicy => Policy?.Strictest() == PolicyMode.Enforce;
     public IReadOnlyDictionary<string, string> Labels { get; set; } = NoLabels.Instance;
     public long CreatedAtUnixMs { get; init; }
 
@@ -74,6 +80,11 @@ public abstract record NetworkSpec
 {
     public bool? Encrypted { get; set; }
     public Dictionary<string, string>? Labels { get; set; }
+
+    /// <summary>Each of these three replaces its list in the <see cref="NetworkPolicy"/>.</summary>
+    public List<string>? Allow { get; set; }
+    public List<string>? Ingress { get; set; }
+    public List<string>? Egress { get; set; }
 }
 
 public sealed record NetworkCreateRequest : NetworkSpec

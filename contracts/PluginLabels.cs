@@ -6,6 +6,9 @@ public static class PluginLabels
     /// <summary>On an endpoint: the ID of its Docker container.</summary>
     public const string DockerContainer = "overlaynet.docker.container";
 
+    /// <summary>The ID of Docker's endpoint, and that of podman's container.</summary>
+    public const string DockerEndpoint = "overlaynet.docker.endpoint", PodmanContainer = "overlaynet.podman.container";
+
     /// <summary>The container's id.</summary>
     public const string NetavarkContainer = "overlaynet.netavark.container";
 

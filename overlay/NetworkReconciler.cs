@@ -61,6 +61,8 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
         if (!OwnedNamespace.Claim(report, socket, network.Netns, _mark))
             return;
         RepairSysctls(NamespaceSysctls.Network);
+        if (!linksOnly && !PolicyFilter.Apply(report, network, use => nft.Use(netns, use)))
+            return;
         if (Ensure(socket, links, BridgeName, WantedBridge(), () => links.Add(NewBridge()), "bridge") is not { } bridge
             || !RemoveOtherVxlan(links)
             || Ensure(socket, links, VxlanName, WantedTunnel(bridge.Index), () => AddVxlan(), "vxlan") is not { } vxlan)

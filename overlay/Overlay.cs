@@ -185,6 +185,9 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         {
             if (NetworkChange.Between(was, network) is not { } change)
                 return false;
+            if (was.Policy != network.Policy
+                && !NftOf(network).Use(netns, kernel => PolicyFilter.TryChange(was.Policy, network.Policy, kernel)))
+                return false;
             if (config.FiltersAddresses && !change.IsEmpty
                 && !NftOf(network).Use(netns, kernel => AddressFilter.TryChange(config, network, change, kernel)))
                 return false;

@@ -131,6 +131,9 @@ public sealed record OverlayNetwork
     /// <summary>Null: other nodes reach all of <see cref="Endpoints"/>.</summary>
     public InboundBlock? Blocked { get; init; }
 
+    /// <summary>Null: every connection is allowed, and none is recorded.</summary>
+    public PolicyConfig? Policy { get; init; }
+
     /// <summary>Containers and nodes' own endpoints on other nodes.</summary>
     public IReadOnlyList<RemoteEndpoint> Remotes { get; init; } = [];
 

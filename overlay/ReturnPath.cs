@@ -23,6 +23,9 @@ public static class ReturnPath
     private const uint Flag = 0x68000000, NumberMask = 0x07ffffff, RoutingTable = 0x6f77, Priority = 90;
     private const int SourceMac = 6, Number = 2, NumberLength = 4;
     private const string Requests = "requests";
+
+    /// <summary>How the MACs of all nodes' ingress links begin.</summary>
+    internal static byte[] MacPrefix => Key(PlaceholderMac)[..Number];
     private static readonly NfTable Marks = new(NfFamily.Inet, "overlaynet-return"), Frames = new(NfFamily.Netdev, "overlaynet-return");
 
     // They have the one number that no node gets.
@@ -93,7 +96,7 @@ public static class ReturnPath
     /// <summary>Packets for a container that a node has passed on without translating their source.</summary>
     private static NfExpressions FromClient(NfExpressions e, IPNetwork subnet) => e.To(subnet)
         .MatchSource(IngressRoutes.NodesOf(subnet.BaseAddress), inverted: true)
-        .Payload(NfPayloadBase.LinkLayer, SourceMac, Number, 0).Compare(NfCompare.Equal, 0, Key(PlaceholderMac).AsSpan(0, Number));
+        .Payload(NfPayloadBase.LinkLayer, SourceMac, Number, 0).Compare(NfCompare.Equal, 0, MacPrefix);
 
     /// <summary>Replies have no zone, so the kernel changes the source port of the second of two equal connections.</summary>
     private static NfExpressions SetZone(NfExpressions e) =>

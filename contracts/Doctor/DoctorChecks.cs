@@ -115,6 +115,8 @@ public static class DoctorChecks
     public static readonly DoctorCheck PeerSilent = Warning("peer.silent");
     public static readonly DoctorCheck PodmanApi = Warning("podman.api");
     public static readonly DoctorCheck PodmanContainer = Warning("podman.container");
+    public static readonly DoctorCheck PolicyBypass = Warning("policy.bypass");
+    public static readonly DoctorCheck PolicyPending = Error("policy.pending");
     public static readonly DoctorCheck PublishedFiltered = Warning("published.filtered");
     public static readonly DoctorCheck PublishedPort = Error("published.port");
     public static readonly DoctorCheck RecoveryConflict = Error("recovery.conflict");

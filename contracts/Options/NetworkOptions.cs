@@ -60,6 +60,16 @@ public static class NetworkOptions
             "node's name server that is to run in the network. It can never contain a host's route or overlap its LAN.")
         { Use = OptionUse.CreateOnly }
             .Stored((Network network) => network.AllowOverlap, (network, value) => network with { AllowOverlap = value }),
+        new SpecOption("--allow", nameof(NetworkSpec.Allow), List, "Rule of the network's policy, such as 'web db:5432'.")
+        { Key = "allow", ValueName = "RULE", IsAllocated = true }.Stored((Network network) => network.Policy?.Allow.ToList() ?? []),
+        new SpecOption("--ingress", nameof(NetworkSpec.Ingress), List,
+            "Policy mode of connections to containers, for the network or a group: open, audit or enforce.")
+        { Key = "ingress", ValueName = "[GROUP=]MODE", Default = "open", IsAllocated = true }
+            .Stored((Network network) => network.Policy?.Ingress.ToList() ?? []),
+        new SpecOption("--egress", nameof(NetworkSpec.Egress), List,
+            "Policy mode of connections that leave the network, for the network or a group: open, audit or enforce.")
+        { Key = "egress", ValueName = "[GROUP=]MODE", Default = "open", IsAllocated = true }
+            .Stored((Network network) => network.Policy?.Egress.ToList() ?? []),
         new SpecOption("--label", nameof(NetworkSpec.Labels), Labels, "Label to set.")
             .Stored((Network network) => network.Labels, (network, value) => network with { Labels = value }),
     ]);

@@ -93,7 +93,7 @@ public sealed record SpecOption(string Flag, string Property, OptionType Type, s
     /// <summary>The property's value that gives the default.</summary>
     public object? Initial { get; init; }
 
-    /// <summary>A file that omits the option keeps the current value, because the cluster chose it.</summary>
+    /// <summary>A file that omits the option keeps the current value, because the cluster or another command chose it.</summary>
     public bool IsAllocated { get; init; }
 
     /// <summary>The property's value for a stored object; null: the daemon derives it.</summary>

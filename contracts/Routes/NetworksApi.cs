@@ -18,7 +18,7 @@ public static class NetworksApi
     public static readonly ApiOperation<NoBody, Network> Show = new("GET", "/v1/networks/{ref}", Access.Read, "Show a network");
 
     public static readonly ApiOperation<NetworkUpdateRequest, Network> Update = new("PATCH", "/v1/networks/{ref}", Access.Manage,
-        "Change a network's labels or encryption, or rename an unused network");
+        "Change a network's labels, encryption or policy, or rename an unused network");
 
     public static readonly ApiOperation<NoBody, Network> Remove = new("DELETE", "/v1/networks/{ref}", Access.Manage,
         "Remove an unused network");

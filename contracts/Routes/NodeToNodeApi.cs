@@ -35,6 +35,9 @@ public static class NodeToNodeApi
     public static readonly ApiOperation<NoBody, NodeTraffic> Traffic = new("GET", "/v1/peer/traffic/{id}", Access.Read,
         "Count this node's connections to a service's backends");
 
+    public static readonly ApiOperation<NoBody, NodeFlows> Flows = new("GET", "/v1/peer/flows/{id}", Access.Read,
+        "List the flows that this node has recorded in a network");
+
     public static readonly ApiOperation<NoBody, List<OwnBackendState>> Backends = new("GET", "/v1/peer/backends", Access.Read,
         "List this node's container backends, with their states by its own checks")
     { Quiet = true };

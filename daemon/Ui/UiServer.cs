@@ -107,7 +107,7 @@ internal static partial class UiServer
     }
 
     /// <summary>Not every GET: some of them give join tokens.</summary>
-    [GeneratedRegex(@"^(status|snapshot|events|vip-explain|tunnel|peering|reachability|services/\w+/(backends|traffic))\z")]
+    [GeneratedRegex(@"^(status|snapshot|events|vip-explain|tunnel|peering|reachability|policy/flows|services/\w+/(backends|traffic))\z")]
     private static partial Regex Readable();
 
     [GeneratedRegex("""("authPass":")(?:[^"\\]|\\.)*""")]

@@ -276,6 +276,17 @@ public sealed class NfExpressions
         return End(ref w);
     }
 
+    /// <summary>Loads octets of an IPv6 extension header; goes on only when the packet has one of this type.</summary>
+    public NfExpressions ExtensionHeader(byte type, int offset, int length, int register)
+    {
+        var w = Begin("exthdr", stackalloc byte[96]);
+        w.U32BigEndian(1, Register(register));
+        w.U8(2, type);
+        w.U32BigEndian(3, (uint)offset);
+        w.U32BigEndian(4, (uint)length);
+        return End(ref w);
+    }
+
     public NfExpressions Fib(NfFibFlags flags, NfFibResult result, int register)
     {
         var w = Begin("fib", stackalloc byte[64]);

@@ -105,7 +105,7 @@ public static class NfType
 {
     public const uint Verdict = 1, Integer = 4, String = 5,
         IPv4Address = 7, IPv6Address = 8, EtherAddress = 9, InetProtocol = 12, InetService = 13, Mark = 19,
-        InterfaceIndex = 20, InterfaceName = 41;
+        InterfaceIndex = 20, ClassId = 23, InterfaceName = 41;
     private const int BitsPerField = 6;
 
     /// <summary>The type of a concatenation of fields.</summary>

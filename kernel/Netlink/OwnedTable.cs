@@ -79,7 +79,7 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
     /// <summary>Adds these chains and rules to a table that has others.</summary>
     public void AddChains(NfTables kernel) => kernel.TryCommit(0, WriteChains);
 
-    /// <summary>The elements of the table in the kernel; null when it is missing or not this one.</summary>
+    /// <summary>The table's elements in the kernel, without those of dynamic sets; null when it is missing or not this one.</summary>
     public HashSet<NfElement>? Read(NfTables kernel)
     {
         if (!kernel.Tables(Table.Family).Any(there => there.Table == Table && there.Comment == Comment && (there.Flags & Dormant) == 0))
@@ -95,7 +95,7 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
             return [];
         return kernel.Sets(Table).Select(set => (set.Set.Name, set.Set.Size)).ToHashSet()
             .SetEquals(Sets.Select(set => (set.Name, set.Size)))
-            ? [.. Sets.SelectMany(set => kernel.Elements(Table, set.Name),
+            ? [.. Sets.Where(set => !set.Flags.HasFlag(NfSetFlags.Dynamic)).SelectMany(set => kernel.Elements(Table, set.Name),
                 (set, element) => NfElement.Of(set.Name, element.Key, element.Data))]
             : null;
     }
@@ -106,7 +106,9 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
     /// <summary>Makes the kernel's table this one, with <see cref="Elements"/> and nothing else in it.</summary>
     public void Replace(NfTables kernel) => Commit(kernel, 0, make: true, [.. Elements], []);
 
-    /// <summary>Adds and deletes whole chains and <see cref="Elements"/>, and leaves the rest of the table and its counters alone.</summary>
+    /// <summary>
+    /// Adds and deletes whole chains and <see cref="Elements"/>, and leaves the rest of the table and its counters alone.
+    /// </summary>
     /// <returns>False: the table is missing or differs in more than that, so it has to be replaced.</returns>
     public bool TryUpdate(NfTables kernel)
     {

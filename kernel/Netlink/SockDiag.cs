@@ -44,6 +44,9 @@ internal unsafe struct InetDiagSocketId
 /// </summary>
 public static class SockDiag
 {
+    /// <summary>Of <see cref="DiagSocket.State"/>: only the kernel remembers the connection.</summary>
+    public const byte TimeWait = 6;
+
     private const ushort ByFamily = 20, DestroySocket = 21;
     private const ushort RequestStorages = 2, RequestMapFd = 1;
     private const ushort V6Only = 11, Storages = 20, Storage = 1, StorageMapValue = 3;

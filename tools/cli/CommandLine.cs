@@ -102,6 +102,7 @@ internal static class CommandLine
             LeaveCommand.Create(shell),
             TokenCommand.Create(shell),
             CatalogTokenCommand.Create(shell),
+            PolicyCommands.Create(shell),
             AuthorityCommand.Create(shell),
             shell.AcrossDataCentres(NodeCommands.Create(shell)),
             shell.AcrossDataCentres(NetworkCommands.Create(shell)),

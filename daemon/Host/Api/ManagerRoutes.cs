@@ -18,6 +18,7 @@ internal static class ManagerRoutes
         NetworksApi.Update.Answer(UpdateNetworkAsync),
         NetworksApi.Remove.Answer(call => call.Registry.Networks.RemoveAsync(call.Route("ref"), call.By, call.Aborted)),
         NetworksApi.Propagation.Answer(PropagationAsync),
+        PolicyRoutes.Manager,
 
         ServicesApi.List.Answer(ListServices),
         ServicesApi.Create.Answer(CreateServiceAsync),

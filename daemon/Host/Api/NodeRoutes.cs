@@ -61,6 +61,7 @@ internal static class NodeRoutes
             .After(_ => daemon.RequireMember()),
         CniRoute.For(() => daemon.Services.Runtimes),
         TrafficRoutes.Local(daemon),
+        .. PolicyRoutes.Local(daemon),
         .. HealthRoutes.Node(daemon),
         .. ReadableRoutes.For(daemon),
         .. RemoteDiagnosisCalls.For(daemon),

@@ -1,20 +1,15 @@
-using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
-using OverlayNet.Daemon.Security;
-using OverlayNet.Kernel.Loops;
-using static OverlayNet.Contracts.OverlayNetJson;
 
 namespace OverlayNet.Daemon.Api;
 
 /// <summary>A service's connections in the whole cluster. Each node balances for its own clients, so each is asked, on demand.</summary>
 internal static class TrafficRoutes
 {
-    private const int MaxParallel = 64;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
     public static ApiRoute Local(INodeControl daemon) => ServicesApi.Traffic.Answer(call => CollectAsync(call, daemon));
@@ -45,26 +40,9 @@ internal static class TrafficRoutes
         var local = daemon.RequireMember();
         var snapshot = local.Follower.Current;
         var service = Resolve.Service(snapshot, call.Route("ref"), call.Query("network"));
-        using var timeout = call.Aborted.WithTimeout(Timeout);
-        var nodes = snapshot.DataNodes.Where(node => LocalNetworks.Builds(snapshot, node.Id, snapshot.Networks[service.NetworkId]))
-            .OrderBy(node => node.Name, StringComparer.Ordinal).ToList();
-        var answers = new NodeTraffic[nodes.Count];
-        await Parallel.ForAsync(0, nodes.Count, new ParallelOptions { MaxDegreeOfParallelism = MaxParallel }, async (index, _) =>
-            answers[index] = nodes[index] is var node && node.Id == local.Membership.NodeId ? Read(local, daemon.Services.Plane, service)
-                : new(node.Name, node.State == NodeState.Ready ? await AskAsync(daemon.NodeHttp, node, service, timeout.Token) : null));
-        return [.. answers];
-    }
-
-    private static async Task<IReadOnlyList<BackendTraffic>?> AskAsync(HttpClient http, Node node, Service service, CancellationToken stop)
-    {
-        try
-        {
-            var answer = await http.GetByteArrayAsync(HostPort.Of(node).ToUri(NodeToNodeApi.Traffic.For(service.Id).Target), stop);
-            return JsonSerializer.Deserialize(answer, Default.NodeTraffic)?.Backends;
-        }
-        catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException or JsonException)
-        {
-            return null;
-        }
+        var nodes = snapshot.DataNodes.Where(node => LocalNetworks.Builds(snapshot, node.Id, snapshot.Networks[service.NetworkId]));
+        var answers = await AllNodes.AskAsync(daemon, nodes, NodeToNodeApi.Traffic.For(service.Id),
+            () => Read(local, daemon.Services.Plane, service), Timeout, call.Aborted);
+        return [.. answers.Select(one => new NodeTraffic(one.Node.Name, one.Answer?.Backends))];
     }
 }

@@ -297,6 +297,7 @@ internal sealed partial class Member : IAsyncDisposable
             route.Map(_remote, () => new ApiServices(null));
         RemoteDiagnosisRoutes.Map(_remote, () => Services with { Starting = null }, Local, _captures, _paths, _host, _probes);
         TrafficRoutes.Map(_remote, () => Services with { Starting = null }, Local, Agent.Plane);
+        PolicyRoutes.ForOtherNodes(Agent.Policy).Map(_remote, () => Services with { Starting = null });
         NodeToNodeApi.Backends.Answer(_ => Agent.Probes.OwnBackends()).Map(_remote, () => Services with { Starting = null });
         NodeToNodeApi.VipAbilities.Answer(_ => Agent.Probes.OwnAbilities()).Map(_remote, () => Services with { Starting = null });
         NodeToNodeApi.ComposeProject.Answer((call, query) => Projects.HereAsync(query, call.Aborted))

@@ -22,7 +22,7 @@ internal sealed class MemberReports
         Services = new NodeServices(member.Integrations, agent.Reconciler, agent.Plane, agent.Heartbeat, agent.Health,
             new DnsReports(local, agent.Dns), new HostFindings(local, options, agent.Host, agent.Heartbeat, agent.Sysctls, agent.Features),
             new TunnelFindings(local, agent.TunnelKeys, agent.KeyRotation, agent.PeerProber), new PeerFindings(local, agent.PeerProber),
-            new VipExplainer(local, agent.FloatingVips), member.Projects);
+            new VipExplainer(local, agent.FloatingVips), member.Projects, agent.Policy);
         Status = new StatusBuilder(local, agent.Heartbeat, agent.Reconciler, agent.Plane, agent.Journal, agent.PeerProber,
             agent.Reachability, agent.Features);
         _sync = new SyncFindings(local, agent.Heartbeat, agent.Reconciler, agent.Plane, agent.Journal);

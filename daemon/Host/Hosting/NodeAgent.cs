@@ -11,6 +11,7 @@ using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Keeper;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.Policy;
 using OverlayNet.Daemon.Reachability;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
@@ -83,8 +84,10 @@ internal sealed class NodeAgent : IAsyncDisposable
         var dns = new DnsPart(Dns, new DnsListeners(Dns, _keeper, _dnsRedirects, loggers.CreateLogger<DnsListeners>()),
             new AnsweringDevices(_kernelAnswers, _keeper, loggers.CreateLogger<AnsweringDevices>()), new HostResolverAddresses(resolvers),
             _dnsRedirects);
+        Policy = new PolicyMonitor(id, new FlowLog(options.State, time), time, loggers.CreateLogger<PolicyMonitor>());
         Plane = new DataPlane(_overlay, _balancers, dns, config => _monitor!.Watch(config), tell, traces, time,
-            loggers.CreateLogger<DataPlane>());
+            loggers.CreateLogger<DataPlane>())
+        { OverlayApplied = Policy.Follow };
         var inputs = new PlanInputReader(() => ReadFacts(resolvers, probed), time);
         Reconciler = new Reconciler(follower, inputs, Plane, options.ResyncInterval, time, loggers.CreateLogger<Reconciler>());
         Host.Changed += Reconciler.Wake;
@@ -140,6 +143,7 @@ internal sealed class NodeAgent : IAsyncDisposable
     public RegistryClient Registry { get; }
     public Reconciler Reconciler { get; }
     public DataPlane Plane { get; }
+    public PolicyMonitor Policy { get; }
     public LocalEndpoints Endpoints { get; }
     public Attachments Attachments { get; }
     public EndpointJournal Journal { get; }
@@ -179,7 +183,7 @@ internal sealed class NodeAgent : IAsyncDisposable
         Reconciler.Applied += AfterApply;
         Reconciler.Applied += Endpoints.OnApplied;
         _cutOff.Resume();
-        _loops.Start([.. Follower.Loops, _cutOff.Loop, PeerProber.Loop, _committer.Loop, Reserve.Loop]);
+        _loops.Start([.. Follower.Loops, _cutOff.Loop, PeerProber.Loop, _committer.Loop, Reserve.Loop, Policy.Loop]);
         _loops.Start(new UncommittedHealth(Journal, Follower, Health.Standing, Local.Time).Loop);
         Health.Start(_loops);
         _loops.Start([.. Probes.Loops]);

@@ -42,6 +42,7 @@ internal sealed partial class NodeDaemon
             FileOps.Delete(Sync.SnapshotFile.SpillPathOf(options.Socket));
             FileOps.Delete(Path.Combine(options.State, TunnelKeys.FileName));
             FileOps.Delete(Path.Combine(options.State, PeerRoutesFile.FileName));
+            FileOps.Delete(Path.Combine(options.State, Policy.FlowLog.FileName));
             FileOps.Delete(Path.Combine(options.State, ReachabilityStore.FileName));
             FileOps.Delete(Path.Combine(options.State, Sync.RemovedPeers.FileName));
             FileOps.Delete(Path.Combine(options.State, AddressReserve.FileName));

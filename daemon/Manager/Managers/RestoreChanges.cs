@@ -35,6 +35,8 @@ internal static class RestoreChanges
         .. backup.Networks.Values.Where(network => network.Encrypted).Select(network => network.Name).Order(StringComparer.Ordinal)
             .Select(name => $"network {name} is encrypted; if that was turned off after the backup, " +
                 "newer nodes cannot use it until they are back in"),
+        .. backup.Networks.Values.Where(network => network.Policy is not null).Select(network => network.Name).Order(StringComparer.Ordinal)
+            .Select(name => $"network {name} has the policy in the backup, until a node reports a newer one that is enforced"),
         .. backup.ValidCatalogTokens.Select(token => token.Name).Order(StringComparer.Ordinal)
             .Select(name => $"catalog token {name} is valid, even if it was revoked after the backup"),
     ];

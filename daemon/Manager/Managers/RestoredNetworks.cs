@@ -3,7 +3,7 @@ using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Managers;
 
-/// <summary>The merge policy for networks: the backup's settings, unless they turn encryption off or disconnect containers.</summary>
+/// <summary>The merge policy for networks: the backup's settings, unless they end a protection or disconnect containers.</summary>
 internal static class RestoredNetworks
 {
     public static void Merge(RestoreDraft restore)
@@ -18,6 +18,8 @@ internal static class RestoredNetworks
             }
             if (network.Encrypted != saved.Encrypted)
                 MergeEncryption(restore, network, saved);
+            if (!NetworkPolicy.AreSame(network.Policy, saved.Policy))
+                MergePolicy(restore, network, saved);
             if (network.Name == saved.Name || !restore.Present.EndpointsOf(network).Any())
                 continue;
             restore.Apply(draft => ReportedNetworks.PlanName(draft, network));
@@ -25,6 +27,14 @@ internal static class RestoredNetworks
                 ? $"network {network.Name} is called {saved.Name} in the backup, and keeps its name for its running containers"
                 : $"network {network.Name} is called {saved.Name} again, and its containers get new interfaces");
         }
+    }
+
+    private static void MergePolicy(RestoreDraft restore, Network network, Network saved)
+    {
+        restore.Apply(draft => ReportedNetworks.PlanPolicy(draft, network));
+        restore.Note(PolicyAccess.Outlasts(network, saved)
+            ? $"network {network.Name} keeps its enforced policy, which is newer than the backup's"
+            : $"network {network.Name} returns to the policy in the backup, which is {(saved.EnforcesPolicy ? "" : "not ")}enforced");
     }
 
     private static void MergeEncryption(RestoreDraft restore, Network network, Network saved)

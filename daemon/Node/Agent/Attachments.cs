@@ -168,6 +168,7 @@ internal sealed partial class Attachments(
 
     private static void CheckOptions(AttachRequest request)
     {
+        Names.CheckGroups(request.Labels?.GetValueOrDefault(PolicyNames.GroupLabel));
         if (new[] { request.Ip, request.Ip6 }.FirstOrDefault(addresses => addresses?.Contains(',') == true) is { } several)
             throw Refuse.Invalid("invalid-address", "ip", several, "an endpoint can have only one address of each IP family",
                 "give one IPv4 address and one IPv6 address at most");

@@ -42,6 +42,9 @@ internal sealed partial class DataPlane(
     /// <summary>How each part fared last, for status.</summary>
     public IReadOnlyList<PartStatus> Parts => [_overlayPart.Status, _vipPart.Status, _dnsPart.Status];
 
+    /// <summary>Called after each application with what it was planned from and the plan, on the reconciler's thread.</summary>
+    public Action<Snapshot, OverlayConfig>? OverlayApplied { get; init; }
+
     /// <summary>What the balancers said last.</summary>
     public VipReport? Vip { get; private set; }
 
@@ -133,6 +136,7 @@ internal sealed partial class DataPlane(
         if (_applied is not null && VipPlanner.WithReattachedContainers(_applied.Vip, vipNext) is { IsEmpty: false } reattached)
             ApplyVip(pass with { Whole = false, Scope = OverlayScope.Nothing with { Networks = reattached } }, vipNext, vipNext);
         _applied = new Applied(input, overlayNext, vipNext);
+        OverlayApplied?.Invoke(snapshot, overlayNext);
         Draining = CountDraining(vipNext);
         _troubledNetworks = [.. overlayNext.Networks.Select(network => network.Name).Where(pass.Troubled.Contains)];
         _troubled = false;

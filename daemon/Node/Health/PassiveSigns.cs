@@ -25,16 +25,20 @@ internal static class PassiveSigns
         if (targets.Count == 0)
             return [];
         var signs = new Dictionary<string, (int Flows, int Troubled)>();
+        var policies = snapshot.Networks.Values.Where(network => network.EnforcesPolicy).ToDictionary(one => one.Id, snapshot.PartiesOf);
         NetworkNamespace.RunOnThread(() =>
         {
-            foreach (var path in snapshot.ContainersOn(nodeId).Select(endpoint => endpoint.Netns).Distinct())
+            foreach (var container in snapshot.ContainersOn(nodeId).GroupBy(endpoint => endpoint.Netns))
             {
                 try
                 {
-                    using var netns = NetworkNamespace.Open(path);
+                    using var netns = NetworkNamespace.Open(container.Key);
                     using var conntrack = Conntrack.Open(netns);
                     using var netlink = NetlinkSocket.Open(NetlinkProtocol.SockDiag, netns);
-                    Count(targets, conntrack.List(), [.. SockDiag.DumpFamilies(netlink, Tcp)], signs);
+                    // The reset of a denied connection is the node's, and says nothing about the backend.
+                    var flows = conntrack.List().Where(flow => !container.Any(client => policies.GetValueOrDefault(client.NetworkId)
+                        ?.Denial(client, flow.Reply.Source, flow.Reply.Protocol, flow.Reply.SourcePort) is not null));
+                    Count(targets, flows, [.. SockDiag.DumpFamilies(netlink, Tcp)], signs);
                 }
                 catch (KernelException)
                 {

@@ -42,6 +42,8 @@ public static class KernelFeatures
                 "containers can take over each other's addresses; use a kernel with CONFIG_NF_TABLES_NETDEV"));
             features.Add(new KernelFeature(ClientAddresses.Feature, false, hasNetdev && TriesRules(ReturnPath.Probe),
                 "services cannot keep the client's address; use a kernel with CONFIG_NF_CONNTRACK_ZONES and CONFIG_NF_TABLES_NETDEV"));
+            features.Add(new KernelFeature(NetworkPolicy.Feature, false, hasNetdev && TriesRules(PolicyFilter.Probe),
+                "networks cannot have a policy; use a kernel with CONFIG_NF_TABLES_BRIDGE and CONFIG_NF_TABLES_NETDEV"));
             using var generic = NetlinkSocket.Open(NetlinkProtocol.Generic);
             features.Add(new KernelFeature(FallbackBalancer.IpvsFeature, false, GenericNetlink.Resolve(generic, "IPVS") is not null,
                 "service VIPs use the nft and ebpf balancers instead; to use IPVS, load the kernel module ip_vs"));

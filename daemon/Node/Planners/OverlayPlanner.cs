@@ -165,6 +165,7 @@ public static class OverlayPlanner
             HostAccess = hostAccess,
             Bypassed = BypassedNameServers.Of(snapshot, network, node.NameServers, sameServices?.Bypassed),
             PublishesContainerPorts = containers.Any(endpoint => HostPortPlanner.Publishes(network, endpoint)),
+            Policy = PolicyPlanner.Plan(snapshot, network, node.NodeId),
             Blocked = input.Reused.ByNetwork.GetValueOrDefault(network.Id),
             Endpoints =
             [

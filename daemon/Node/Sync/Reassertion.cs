@@ -48,7 +48,7 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, RemovedP
                 [
                     .. About(first).Networks,
                     .. known.Networks.Values.Where(one => next.Networks.TryGetValue(one.Id, out var stored)
-                        ? (one.Encrypted, one.Name) != (stored.Encrypted, stored.Name)
+                        ? (one.Encrypted, one.Name) != (stored.Encrypted, stored.Name) || PolicyAccess.Outlasts(one, stored)
                         : EncryptionRules.UnencryptedNamesake(next, one) is not null),
                 ],
                 PeerAccess = known.Peers.Values.Where(one => next.Peers.TryGetValue(one.Id, out var stored) && stored.Allow != one.Allow)

@@ -55,6 +55,8 @@ internal static class EndpointPlans
                 $"activate it with 'overlaynet node activate {node.Name}', or attach on another node");
         if (network.Encrypted)
             EncryptionRules.RequireTunnels([node], "network", network.Name, network.Subnet6 is not null);
+        if (network.EnforcesPolicy)
+            PolicyAccess.Require(node, "network", network.Name);
         var services = ServicesOn(draft.Snapshot, network, serviceReference ?? "");
         if (services.Count > 1 && health is { Count: > 0 })
             throw Refuse.Invalid("health-of-several", "health", health[0],

@@ -19,6 +19,7 @@ public static class LocalNetworks
     /// <summary>Whether the node has the network, and so may have clients of its services.</summary>
     public static bool Builds(Snapshot snapshot, string nodeId, Network network) =>
         (IsOn(snapshot, nodeId, network) || IsHostClient(snapshot, nodeId, network))
+        && !PolicyAccess.Excludes(network, snapshot.Nodes.GetValueOrDefault(nodeId))
         && (network.Subnet4 is not null || snapshot.Nodes.GetValueOrDefault(nodeId)?.LacksIPv6() != true);
 
     /// <summary>Whether the host's processes reach the network's addresses. The host tells networks apart by address only.</summary>

@@ -88,6 +88,12 @@ internal static class NewCapabilities
         {
             UsedBy = snapshot => snapshot.ValidCatalogTokens.Select(token => $"catalog-token {token.Name}").Order(StringComparer.Ordinal),
         },
+        new("Network policies", "apply the network with 'allow: []', 'ingress: []' and 'egress: []'")
+        {
+            UsedBy = snapshot => snapshot.Networks.Values.Where(network => network.Policy is not null)
+                .Select(network => $"network {network.Name}").Order(StringComparer.Ordinal),
+            Stores = ["Network.policy"],
+        },
         new("Port ranges and several services on a floating VIP", "overlaynet floating-vip update --service SERVICE --port PORT NAME")
         {
             Since = EarlierReleases.V03,

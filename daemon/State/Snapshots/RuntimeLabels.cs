@@ -6,7 +6,7 @@ namespace OverlayNet.Daemon.Registry;
 public static class RuntimeLabels
 {
     /// <summary>The Docker endpoint's id; empty while Docker has only asked for the address.</summary>
-    public const string DockerEndpoint = "overlaynet.docker.endpoint";
+    public const string DockerEndpoint = PluginLabels.DockerEndpoint;
 
     /// <summary>The container's id, once Docker has told it.</summary>
     public const string DockerContainer = PluginLabels.DockerContainer;
@@ -15,7 +15,7 @@ public static class RuntimeLabels
     public const string CniContainer = "overlaynet.cni.container", NetavarkContainer = PluginLabels.NetavarkContainer;
 
     /// <summary>The container's id, once podman's API has confirmed that the container is podman's.</summary>
-    public const string PodmanContainer = "overlaynet.podman.container";
+    public const string PodmanContainer = PluginLabels.PodmanContainer;
 
     /// <summary>On a network that was created through the Swarm plugin: its ID in the swarm.</summary>
     public const string SwarmNetwork = "overlaynet.docker.swarm";
@@ -26,13 +26,13 @@ public static class RuntimeLabels
     /// <summary>Whether the endpoint's names and services follow its container's settings.</summary>
     public static bool IsFollowed(Endpoint endpoint) => IsConfiguredByRuntime(endpoint) || endpoint.Labels.ContainsKey(PodmanContainer);
 
-    /// <summary>Replaces an endpoint's labels, but keeps those that link it to its container unless they get a new value.</summary>
+    /// <summary>Replaces an endpoint's labels, but keeps its groups and its link to its container unless they get a new value.</summary>
     public static IReadOnlyDictionary<string, string> Replace(IReadOnlyDictionary<string, string> before,
         IReadOnlyDictionary<string, string> wanted)
     {
         var kept = before.Where(label => !wanted.ContainsKey(label.Key) && label.Key
             is RuntimeStates.Label or DockerEndpoint or DockerContainer or CniContainer or NetavarkContainer or PodmanContainer
-                or PluginLabels.NoDns).ToList();
+                or PluginLabels.NoDns or PolicyNames.GroupLabel or PolicyNames.RuntimeGroupsLabel).ToList();
         return kept.Count == 0 ? wanted : wanted.Concat(kept).ToDictionary();
     }
 }

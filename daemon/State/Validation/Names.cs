@@ -115,6 +115,15 @@ internal static class Names
         return labels;
     }
 
+    /// <param name="list">The value of <see cref="PolicyNames.GroupLabel"/>.</param>
+    public static void CheckGroups(string? list)
+    {
+        if (PolicyNames.Split(list).FirstOrDefault(name => !PolicyNames.IsGroup(name)) is { } wrong)
+            throw Refuse.Invalid("invalid-group", PolicyNames.GroupLabel, wrong,
+                PolicyNames.IsReserved(wrong) ? "this name has a meaning of its own in rules" : "this is not the name of a group",
+                PolicyNames.GroupRemedy);
+    }
+
     public static IPAddress Address(string field, string text, int bits)
     {
         if (Prefixes.ParseAddress(text) is { } address && Prefixes.Bits(address) == bits)

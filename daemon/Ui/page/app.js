@@ -4,6 +4,7 @@ import { cluster, follow, refresh } from './cluster.js';
 import { h, show } from './dom.js';
 import { staleNotice } from './health.js';
 import { quiet } from './parts.js';
+import { policy } from './policy.js';
 import { reachability } from './reachability.js';
 import * as views from './views.js';
 
@@ -11,6 +12,7 @@ const ROUTES = new Map([
   ['nodes', { title: 'Overview', all: views.overview, one: views.place }],
   ['services', { title: 'Services', all: views.services, one: views.service }],
   ['networks', { title: 'Networks', all: views.networks, one: views.place }],
+  ['policy', { title: 'Policy', all: policy }],
   ['reachability', { title: 'Reachability', all: reachability }],
   ['vips', { title: 'Floating VIPs', all: views.vips, one: views.vips }],
   ['sites', { title: 'Data centres', all: views.sites }],

@@ -11,6 +11,8 @@ export const cluster = {
   explained: [], tunnel: null, peers: [],
   // While the matrix is shown: { rows } from a manager, or { failure }.
   reachability: null,
+  // While the policy is shown: the recorded flows of each network.
+  flows: null,
   // By a service's id: its backends by name, each with its rates so far. Kept for the newest few that were looked at.
   backends: new Map(),
   // The nodes whose connections are missing from the counts of the service that is shown.
@@ -66,6 +68,7 @@ async function read() {
   cluster.health = new Map(status.health?.entries.map(entry => [`${entry.kind}/${entry.id}`, entry]));
   if (location.hash.startsWith('#reachability')) readReachability();
   else cluster.reachability = null;
+  cluster.flows = location.hash.startsWith('#policy') ? await get('v1/policy/flows') : null;
   if (location.hash.startsWith('#vips')) cluster.explained = await get('v1/vip-explain');
   if (location.hash.startsWith('#sites')) [cluster.tunnel, cluster.peers] = await Promise.all([get('v1/tunnel'), get('v1/peering')]);
   for (const [id, known] of cluster.backends) {

@@ -1,6 +1,6 @@
 // Elements from values. Strings only ever become text nodes, so what users have named stays text.
 
-const SVG = new Set(['svg', 'polyline']);
+const SVG = new Set(['svg', 'polyline', 'path', 'text']);
 const HANDLERS = ['onclick', 'oninput', 'onsubmit'];
 
 export function h(tag, attributes = {}, ...children) {

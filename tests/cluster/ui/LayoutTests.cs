@@ -32,7 +32,8 @@ public sealed class LayoutTests
         })()
         """;
 
-    private static readonly string[] Views = ["nodes", "services", "networks", "reachability", "vips", "sites", "events", "capture"];
+    private static readonly string[] Views =
+        ["nodes", "services", "networks", "policy", "reachability", "vips", "sites", "events", "capture"];
     private static readonly bool WritesPictures = Environment.GetEnvironmentVariable("OVERLAYNET_SCREENSHOTS") == "1";
     private readonly List<string> _misfits = [];
 

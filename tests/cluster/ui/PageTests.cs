@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using OverlayNet.ClusterTests.MainJob;
 using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.TestHarness.Tunnels;
 
 namespace OverlayNet.ClusterTests.Ui;
@@ -195,6 +196,26 @@ public sealed class PageTests
             ui.Kill();
             Wait.Until("the server has ended with the command", () => Status(root) == "000");
         }
+    }
+
+    [Fact]
+    public void The_map_shows_allowed_and_denied_flows()
+    {
+        using var lab = new ServiceCluster();
+        lab.Do("policy allow --network app web db:80");
+        lab.Do("policy mode --network app --ingress enforce");
+        var db = ServiceCluster.Serve(lab.Cluster.Attach("db", lab.Two, "app"));
+        using var ui = Start(lab.One, out var address);
+        using var browser = new Browser(lab.One.Netns);
+        browser.Open(address);
+        browser.Click("a[href='#policy']");
+        browser.Until("main", "Ingress: enforce");
+
+        Assert.Equal([PolicyCluster.Answered, PolicyCluster.Refused],
+            ((string[])["web", "other"]).Select(name => lab.Try(lab.Cluster.Attach(name, lab.One, "app").Netns, $"{db.Address}:80")));
+
+        browser.Until(".map path.good[aria-label='web to db 80: allowed']");
+        browser.Until(".map path.bad[aria-label='other to db 80: denied']");
     }
 
     internal static BackgroundProcess Start(ClusterNode node, out string address, params string[] options)

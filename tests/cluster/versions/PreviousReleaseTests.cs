@@ -161,6 +161,39 @@ public sealed class PreviousReleaseTests
 
     [Fact]
     [Trait("Category", "Soak")]
+    public void A_node_of_10d5ecc1_neither_lifts_an_enforced_policy_nor_gets_around_it()
+    {
+        using var lab = new ServiceCluster();
+        lab.Do("policy allow --network app web db:80");
+        lab.Do("policy mode --network app --ingress enforce");
+        lab.Do("network create later");
+        var (db, other) = (ServiceCluster.Serve(lab.Cluster.Attach("db", lab.One, "app")), lab.Cluster.Attach("other", lab.Two, "app"));
+        var web = lab.Cluster.Attach("web", lab.One, "app");
+        Assert.Contains("network app", lab.One.TryCli("cluster", "downgrade", "--check", "--to", "0.3").Output, StringComparison.Ordinal);
+
+        lab.Two.RestartWith(Releases.Programs(Releases.Of10d5ecc1));
+
+        Wait.Until("the manager knows", () => !$"{lab.One.Get("/v1/nodes/node2")["features"]}".Contains("\"policy\""));
+        Assert.NotEqual(PolicyCluster.Answered, lab.Try(other.Netns, $"{db.Address}:80", timeoutMs: 2000));
+        Assert.Equal(PolicyCluster.Answered, lab.Try(web.Netns, $"{db.Address}:80"));
+        Assert.All([lab.One.TryCli("policy", "mode", "--network", "later", "--ingress", "enforce"),
+            lab.Two.TryCli("run", "--network", "app", "--", "true")],
+            refused => Assert.Contains("node 'node2' runs an earlier release", refused.Error, StringComparison.Ordinal));
+
+        lab.Two.RestartWith(null);
+        foreach (var programs in new[] { Releases.Programs(Releases.Of10d5ecc1), null })
+        {
+            lab.One.RestartWith(programs);
+            Wait.Until("it takes changes",
+                () => lab.One.TryCli("network", "update", "--label", $"old={programs is not null}", "app").Code == 0);
+            Assert.NotEqual(PolicyCluster.Answered, lab.Try(other.Netns, $"{db.Address}:80", timeoutMs: 2000));
+        }
+        Assert.Matches("enforce(?s:.*)web +db:80", lab.Do("policy ls"));
+        Wait.Until("the rule works", () => lab.Try(web.Netns, $"{db.Address}:80", timeoutMs: 2000) == PolicyCluster.Answered);
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
     public void Token_labels_block_a_downgrade_and_are_refused_with_a_node_of_10d5ecc1()
     {
         using var managers = new ManagersCluster(workers: 0);

@@ -29,6 +29,7 @@ public sealed partial class ValueSyntaxTests
         ["--interval"] = (Seconds, "100ms to 1h"),
         ["--lost-after"] = (Seconds, "10s to 366d"),
         ["--preempt-delay"] = (Milliseconds, "0 to 1h"),
+        ["--since"] = (Seconds, "1s to 90d"),
         ["--slow-start"] = (Seconds, "0 to 1d"),
         ["--startup-delay"] = (Milliseconds, "0 to 1h"),
         ["--stop-on-client-after"] = (Seconds, "10s to 366d"),

@@ -73,6 +73,7 @@ internal static class ApplyCommand
             };
             if (request.Prune && !skipped.IsEmpty)
                 request = await CheckRemovalsAsync(parsed, api, request, input, skipped, cancellation);
+            await PolicyPreview.WarnAsync(parsed, api, request, cancellation);
             var body = await SendAsync(api, request, cancellation);
             var report = ApiClient.Parse(body, OverlayNetJson.Default.ApplyReport);
             var problems = report.Problems.Select(problem => problem.Object is { } place

@@ -71,7 +71,7 @@ internal static class AttachCommand
 internal sealed class AttachOptions
 {
     private readonly Option<string?> _network, _name, _ip, _ip6, _mac, _interface;
-    private readonly Option<string[]> _services, _aliases, _labels;
+    private readonly Option<string[]> _services, _aliases, _groups, _labels;
     private readonly Option<int?> _weight;
     private readonly SpecFlags _health = new(
         HealthOptions.For("Health check for this endpoint, overriding the service's check").Select(option => option with
@@ -97,12 +97,13 @@ internal sealed class AttachOptions
                 $"{Defaults.Endpoint.Weight}.", "WEIGHT");
         _interface = Inputs.Text("--interface",
             $"Name of the interface to create inside the namespace. Default: {Defaults.Endpoint.Interface}.", "NAME");
+        _groups = Inputs.Texts("--group", "Group by which policy rules know the endpoint, besides its services. Default: none.", "NAME");
         _labels = Inputs.Labels();
     }
 
     public void AddTo(Command command)
     {
-        foreach (var option in new Option[] { _network, _services, _name, _ip, _ip6, _mac, _aliases, _weight, _interface, _labels })
+        foreach (var option in (Option[])[_network, _services, _name, _ip, _ip6, _mac, _aliases, _weight, _interface, _groups, _labels])
             command.Options.Add(option);
         _health.AddTo(command);
     }
@@ -121,6 +122,8 @@ internal sealed class AttachOptions
         Health = _health.Fill(new ServiceUpdateRequest(), parsed).Health,
         Interface = parsed.GetValue(_interface),
         WriteResolvConf = writeResolvConf,
-        Labels = Inputs.LabelsOf(parsed.GetValue(_labels)),
+        Labels = Inputs.LabelsOf(parsed.GetValue(_groups) is [_, ..] groups
+            ? [.. parsed.GetValue(_labels) ?? [], $"{PolicyNames.GroupLabel}={string.Join(',', groups)}"]
+            : parsed.GetValue(_labels)),
     };
 }

@@ -179,7 +179,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
                 Problems.Add(new Problem(setting.Place, $"'{setting.Key}' and '{given[option].Key}' are the same setting",
                     "remove one of the two"));
             else
-                words.AddRange(Words(option, setting));
+                words.AddRange(setting.Value is ListNode { Items: [] } && section.KeepsIfOmitted(option) ? [option.Name, ""]
+                    : Words(option, setting));
         }
         foreach (var option in section.Options.Where(option => option.Value.Required
             && given.GetValueOrDefault(option.Value)?.Value is null or TextNode { IsNothing: true } or ListNode { Items: [] }))

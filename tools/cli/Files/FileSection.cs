@@ -30,6 +30,10 @@ internal sealed record FileSection(string Key, string Kind, CliCommand Create, F
     /// <summary>The option that a key stands for, be it in the plural or not.</summary>
     public Option? Find(string key) => Options.GetValueOrDefault(key) ?? Options.Values.FirstOrDefault(option => option.Name == $"--{key}");
 
+    /// <summary>Only for such a list does an empty one differ from none.</summary>
+    public bool KeepsIfOmitted(Option list) =>
+        Create.Creates!.Value.Flags.All.Any(one => one.Flag == list && one.Option is { IsAllocated: true, Type: OptionType.List });
+
     /// <summary>It may be given several times.</summary>
     public static bool IsList(Option option) => option.ValueType == typeof(string[]);
 

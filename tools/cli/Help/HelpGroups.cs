@@ -14,7 +14,7 @@ internal static class HelpGroups
 
     private static readonly (string Title, string Names)[] Commands =
     [
-        ("Network and Service", "compose network service endpoint floating-vip dns catalog-token"),
+        ("Network and Service", "compose network service endpoint floating-vip policy dns catalog-token"),
         ("Cluster", "init join leave node token ca tunnel firewall peer cluster config"),
         ("Troubleshooting", "status doctor trace events top capture ui bundle"),
         ("File", "apply export import"),
@@ -28,7 +28,7 @@ internal static class HelpGroups
     private static readonly (string Title, string Flags)[] Attachment =
     [
         ("Common", "--network --netns --pid --service --name --resolv-conf"),
-        ("Endpoint", "--ip --ip6 --mac --interface --alias --weight --label"),
+        ("Endpoint", "--ip --ip6 --mac --interface --alias --weight --group --label"),
         Health,
     ];
 
@@ -39,6 +39,7 @@ internal static class HelpGroups
         [
             ("Common", "--subnet --subnet6 --encrypted --internal --label"),
             ("Address", "--ip-range --gateway --gateway6 --allow-overlap"),
+            ("Policy", "--allow --ingress --egress"),
             ("VXLAN", "--mtu --vni"),
         ],
         ["service"] =

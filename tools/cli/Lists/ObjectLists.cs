@@ -9,7 +9,7 @@ namespace OverlayNet.Tools.Lists;
 internal static class ObjectLists
 {
     public static IEnumerable<EditableList<Network, NetworkUpdateRequest>> OfNetworks() =>
-        Lists(NetworkOptions.Set).Select(Stored<Network, NetworkUpdateRequest>);
+        Lists(NetworkOptions.Set).Where(option => option.Type == OptionType.Labels).Select(Stored<Network, NetworkUpdateRequest>);
 
     public static IEnumerable<EditableList<Service, ServiceUpdateRequest>> OfServices() => Lists(ServiceOptions.Set).Select(option =>
     {

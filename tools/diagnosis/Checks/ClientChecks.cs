@@ -25,10 +25,12 @@ internal static class ClientChecks
         var clients = input.Networks.SelectMany(view => view.Local)
             .Where(local => local is { Reading: not null, Endpoint.State: not EndpointState.Starting })
             .Where(local => targets.Contains(local.Endpoint.NetworkId)).Shuffle().Take(MaxConnections).ToList();
+        var mayConnect = PolicyChecks.MayConnect(input);
         return SideBySide.Run(clients, local =>
         {
             var client = local.Endpoint;
-            var chosen = targets[client.NetworkId].Where(target => target.Backend?.Id != client.Id).Shuffle()
+            var chosen = targets[client.NetworkId]
+                .Where(target => target.Backend?.Id != client.Id && mayConnect(client, target.Address, target.Port)).Shuffle()
                 .OrderBy(target => target.Backend is not null).Take(Math.Min(MaxPerContainer, MaxConnections / clients.Count));
             // A failing backend says more than the failure of its VIP.
             return FirstFailure(client, local.Reading!, chosen.Reverse()) is { } failed

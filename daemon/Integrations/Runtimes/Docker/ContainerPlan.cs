@@ -92,6 +92,9 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     {
         var labels = RuntimeStates.With(attached.Endpoint.Labels, state);
         labels[attached.IdLabel] = container.Id;
+        labels.Remove(PolicyNames.RuntimeGroupsLabel);
+        if (ContainerGroups.Of(container.Config?.Labels) is { Length: > 0 } groups)
+            labels[PolicyNames.RuntimeGroupsLabel] = groups;
         if (container.HostConfig is { } host)
             labels[RedirectedContainer.UpstreamsLabel] = host.Dns is { Count: > 0 } ? RedirectedContainer.OwnUpstreams
                 : container.UsesHostServers ? RedirectedContainer.HostUpstreams

@@ -58,13 +58,17 @@ internal sealed class DockerApi : IDisposable
     public Task<List<DockerNetwork>> NetworksAsync(CancellationToken cancellation) =>
         GetAsync("networks", DockerJson.Default.ListDockerNetwork, cancellation);
 
-    /// <summary>The IDs of a network's endpoints on this host. Docker takes no container's lock for this.</summary>
-    public async Task<IEnumerable<string>> EndpointsAsync(string networkId, CancellationToken cancellation)
+    /// <summary>The IDs of <see cref="MembersAsync"/>.</summary>
+    public async Task<IEnumerable<string>> EndpointsAsync(string networkId, CancellationToken cancellation) =>
+        (await MembersAsync(networkId, cancellation)).Select(member => member.EndpointID).OfType<string>();
+
+    /// <summary>A network's endpoints on this host. Docker takes no container's lock for this.</summary>
+    public async Task<IEnumerable<DockerNetworkMember>> MembersAsync(string networkId, CancellationToken cancellation)
     {
         try
         {
             var network = await GetAsync($"networks/{networkId}", DockerJson.Default.DockerNetworkMembers, cancellation);
-            return network.Containers?.Values.Select(member => member.EndpointID).OfType<string>() ?? [];
+            return (network.Containers ?? []).Values;
         }
         catch (DockerException e) when (e.Status == HttpStatusCode.NotFound)
         {
@@ -82,6 +86,11 @@ internal sealed class DockerApi : IDisposable
 
     public Task<List<DockerContainerEntry>> AllContainersAsync(CancellationToken cancellation) =>
         GetAsync("containers/json?all=true", DockerJson.Default.ListDockerContainerEntry, cancellation);
+
+    /// <summary>Containers in any state whose name contains this one.</summary>
+    public Task<List<DockerContainerEntry>> ContainersNamedAsync(string name, CancellationToken cancellation) =>
+        GetAsync($"containers/json?all=true&filters={Uri.EscapeDataString($$"""{"name":["{{name}}"]}""")}",
+            DockerJson.Default.ListDockerContainerEntry, cancellation);
 
     /// <returns>Null: no container has this full id.</returns>
     public async Task<DockerContainer?> ContainerAsync(string id, CancellationToken cancellation)

@@ -40,7 +40,7 @@ internal sealed record DockerNetwork
 /// <summary>The part of a network's inspection that lists its endpoints on this host, including those of starting containers.</summary>
 internal sealed record DockerNetworkMembers(Dictionary<string, DockerNetworkMember>? Containers);
 
-internal sealed record DockerNetworkMember(string? EndpointID);
+internal sealed record DockerNetworkMember(string? EndpointID, string? Name = null);
 
 internal sealed record DockerNetworkCreate
 {

@@ -38,7 +38,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
             new SwarmLeaveRecovery(options.State, connections, time, logger), Path.GetFileNameWithoutExtension(_pluginSocket), logger);
         var pins = new SandboxPins(_pluginSocket);
         Driver = new NetworkDriver(agent, _endpoints, Ipam, bindings, _mirror, new GatewayChoice(_api, connections), pins,
-            options.ResolverAddresses, logger);
+            new ContainerGroups(_api), options.ResolverAddresses, logger);
         _follower = new DockerFollower(agent, _endpoints, _api, _mirror, bindings, pins,
             new DefaultRouteKeeper(_endpoints, connections, bindings, pins, logger), new DockerClaims(agent, connections, bindings), time,
             logger);

@@ -1,4 +1,5 @@
 using System.Globalization;
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -11,7 +12,7 @@ internal sealed record DriverOptions
 {
     public const string ServiceKey = "overlaynet.service",
         AliasKey = "overlaynet.alias", NameKey = "overlaynet.name", WeightKey = "overlaynet.weight";
-    public static readonly string[] Keys = [ServiceKey, AliasKey, NameKey, WeightKey];
+    public static readonly string[] Keys = [ServiceKey, AliasKey, NameKey, WeightKey, PolicyNames.GroupLabel];
 
     public string? Service { get; init; }
     public string? Name { get; init; }
@@ -23,6 +24,7 @@ internal sealed record DriverOptions
     public static DriverOptions From(params IReadOnlyDictionary<string, string>[] sources)
     {
         var weight = Text(WeightKey);
+        Names.CheckGroups(Text(PolicyNames.GroupLabel));
         return new DriverOptions
         {
             Service = Text(ServiceKey),

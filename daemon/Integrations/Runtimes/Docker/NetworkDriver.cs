@@ -14,7 +14,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// </summary>
 internal sealed partial class NetworkDriver(
     IRuntimeNode agent, DockerEndpoints endpoints, IpamDriver ipam, NetworkBindings bindings, NetworkMirror mirror,
-    GatewayChoice gateways, SandboxPins pins, IReadOnlyList<IPAddress> resolvers, ILogger logger)
+    GatewayChoice gateways, SandboxPins pins, ContainerGroups groups, IReadOnlyList<IPAddress> resolvers, ILogger logger)
 {
     /// <summary>Label of an endpoint whose container has the routes to the resolver by it.</summary>
     private const string ResolverRouteLabel = "overlaynet.docker.resolver";
@@ -113,11 +113,16 @@ internal sealed partial class NetworkDriver(
         // Docker publishes ports only through a bridge, and adds docker_gwbridge if no network offers a gateway.
         var needsBridge = !network.Internal && Publishes(request.Options);
         var offersGateway = !network.Internal && !needsBridge && !await gateways.KeepsDefaultRouteAsync(sandbox);
+        var labels = endpoint.Labels.ToDictionary();
+        if (hasResolver)
+            labels[ResolverRouteLabel] = "yes";
+        if (network.Policy?.Strictest() > PolicyMode.Open && await groups.AskAsync(request.NetworkID, request.EndpointID) is { } named)
+            labels[PolicyNames.RuntimeGroupsLabel] = named;
         (endpoint, var revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest
         {
             Netns = sandbox,
             State = EndpointState.Starting,
-            Labels = hasResolver ? new(endpoint.Labels) { [ResolverRouteLabel] = "yes" } : null,
+            Labels = labels.ToHashSet().SetEquals(endpoint.Labels) ? null : labels,
         });
         await agent.Endpoints.ConnectAsync(endpoint, revision);
         // Docker numbers the interfaces of each prefix by its own count, and fails if 'overlaynet attach' has taken the next name.

@@ -44,11 +44,13 @@ internal sealed class Pods(DockerApi api)
         };
     }
 
-    /// <summary>The pod is in the services, and has the aliases, of all its containers. Of other labels the first by name counts.</summary>
+    /// <summary>
+    /// The pod is in the services and groups, and has the aliases, of all its containers. Of other labels the first by name counts.
+    /// </summary>
     private static Dictionary<string, string> Labels(DockerContainer infra, List<DockerContainer> members) =>
         members.OrderBy(member => member.Name, StringComparer.Ordinal).Prepend(infra).SelectMany(one => one.Config?.Labels ?? [])
             .GroupBy(label => label.Key, label => label.Value).ToDictionary(label => label.Key,
-                label => label.Key is DriverOptions.ServiceKey or DriverOptions.AliasKey
+                label => label.Key is DriverOptions.ServiceKey or DriverOptions.AliasKey or Contracts.PolicyNames.GroupLabel
                     ? string.Join(',', label.Distinct()) : label.First());
 
     /// <summary>A container that has ended may have been a job. It was the server if it has a check or a service.</summary>

@@ -13,24 +13,23 @@ public sealed class NetworkRegistry(RegistryCore core)
     {
         var wanted = NetworkSettings.Parse(request);
         var id = Keys.NewId();
-        var written = await core.WriteAsync(draft => PlanNetwork(draft, wanted, id), cancel);
+        var written = await core.WriteAsync(draft => PlanNetwork(draft, wanted, request, id), cancel);
         core.Record(Kinds.Network, "create", written.Value.Name, by, written.Revision,
             $"VNI {written.Value.Vni}, {string.Join(", ", written.Value.Subnets())}");
         return written;
     }
 
-    /// <summary>Changes a network's labels and encryption, and the name of one that no container is on.</summary>
+    /// <summary>Changes a network's labels, encryption and policy, and the name of one that no container is on.</summary>
     public async Task<Written<Network>> UpdateAsync(
         string reference, NetworkSpec request, string by = "local", CancellationToken cancel = default, long? asOf = null)
     {
-        var id = Resolve.Network(core.Current, reference).Id;
-        var (before, wasEncrypted) = ("", false);
+        var before = Resolve.Network(core.Current, reference);
+        var id = before.Id;
         var written = await core.WriteAsync(
             draft =>
             {
-                var network = draft.Require(Kinds.Network, id, reference, asOf);
-                (before, wasEncrypted) = (network.Name, network.Encrypted);
-                var after = NetworkOptions.Set.Store(network, request, isNew: false);
+                var network = before = draft.Require(Kinds.Network, id, reference, asOf);
+                var after = WithPolicyOf(request, draft, NetworkOptions.Set.Store(network, request, isNew: false));
                 NetworkOptions.Set.CheckRanges(after);
                 if (after.Encrypted != network.Encrypted)
                     CheckEncryption(draft, after);
@@ -39,11 +38,28 @@ public sealed class NetworkRegistry(RegistryCore core)
                 return request is NetworkUpdateRequest { Name: { } name }
                     ? PlanNetworkName(draft, after, Names.Label("name", name)) : after;
             }, cancel);
-        if (written.Value.Name != before || request.Labels is not null || request.Encrypted is not null)
+        if (written.Value.Name != before.Name || request.Labels is not null || request.Encrypted is not null)
             core.Record(Kinds.Network, "update", written.Value.Name, by, written.Revision,
-                written.Value.Name != before ? $"renamed from {before}"
-                : written.Value.Encrypted == wasEncrypted ? "labels"
-                : wasEncrypted ? "encryption turned off" : "encrypted");
+                written.Value.Name != before.Name ? $"renamed from {before.Name}"
+                : written.Value.Encrypted == before.Encrypted ? "labels"
+                : before.Encrypted ? "encryption turned off" : "encrypted");
+        RecordPolicy(before, written, by);
+        return written;
+    }
+
+    public async Task<Written<Network>> ChangePolicyAsync(string reference, PolicyChange change, string by, CancellationToken cancel)
+    {
+        var before = Resolve.Network(core.Current, reference);
+        var written = await core.WriteAsync(
+            draft =>
+            {
+                before = draft.Require(Kinds.Network, before.Id, reference, asOf: null);
+                var after = PolicyAccess.Change(draft.Snapshot, before, () => PolicySyntax.Apply(before, change, draft.NowUnixMs));
+                if (after != before)
+                    draft.Put(after);
+                return after;
+            }, cancel);
+        RecordPolicy(before, written, by);
         return written;
     }
 
@@ -85,10 +101,25 @@ public sealed class NetworkRegistry(RegistryCore core)
         return new Written<IReadOnlyList<Network>>(removed, revision);
     }
 
+    private static Network WithPolicyOf(NetworkSpec request, Draft draft, Network network) =>
+        PolicyAccess.Change(draft.Snapshot, network, () => PolicySyntax.Replace(network, request, draft.NowUnixMs));
+
+    private void RecordPolicy(Network before, Written<Network> after, string by)
+    {
+        static List<string> Lines(NetworkPolicy? policy) => policy is null ? [] :
+        [
+            .. policy.Ingress.Select(mode => $"ingress {mode}"), .. policy.Egress.Select(mode => $"egress {mode}"),
+            .. policy.Allow.Select(rule => $"allow {rule}"),
+        ];
+        var (old, now) = (Lines(before.Policy), Lines(after.Value.Policy));
+        if (now.Except(old).Select(line => $"+{line}").Concat(old.Except(now).Select(line => $"-{line}")).ToList() is [_, ..] changes)
+            core.Record(Kinds.Network, "policy", after.Value.Name, by, after.Revision, Names.Some(changes));
+    }
+
     private static bool IsUnused(Snapshot snapshot, Network network) =>
         !snapshot.ServicesOf(network).Any() && snapshot.EndpointsOf(network).All(e => e.Kind == EndpointKind.Node);
 
-    private Network PlanNetwork(Draft draft, Network wanted, string id)
+    private Network PlanNetwork(Draft draft, Network wanted, NetworkSpec request, string id)
     {
         if (draft.Snapshot.Networks.TryGetValue(id, out var existing))
             return existing;
@@ -122,6 +153,7 @@ public sealed class NetworkRegistry(RegistryCore core)
             GatewayMac = MacAddresses.Derive(id, (gateway4 ?? gateway6)!),
             CreatedAtUnixMs = draft.NowUnixMs,
         };
+        network = WithPolicyOf(request, draft, network);
         Insert(draft, network);
         if (wanted.Vni == 0)
             draft.Mark(Keys.LastVni, Names.Text(vni));

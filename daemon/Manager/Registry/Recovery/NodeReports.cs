@@ -43,6 +43,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
             if (report.Endpoints.Any(endpoint => endpoint.NetworkId == network.Id))
                 await RepeatAsync(nodeId, draft => ReportedNetworks.PlanName(draft, network), cancel);
             await RepeatAsync(nodeId, draft => ReportedNetworks.PlanEncryption(draft, network), cancel);
+            await RepeatAsync(nodeId, draft => ReportedNetworks.PlanPolicy(draft, network), cancel);
         }
         foreach (var node in knowsMore ? report.Nodes : [])
             await TakeNodeAsync(nodeId, node, cancel);

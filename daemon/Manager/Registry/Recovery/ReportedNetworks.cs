@@ -20,6 +20,14 @@ internal static class ReportedNetworks
         return null;
     }
 
+    /// <inheritdoc cref="PolicyAccess.Outlasts"/>
+    public static RestoreConflict? PlanPolicy(Draft draft, Network reported)
+    {
+        if (draft.Snapshot.Networks.GetValueOrDefault(reported.Id) is { } stored && PolicyAccess.Outlasts(reported, stored))
+            draft.Put(stored with { Policy = PolicyOf(reported) });
+        return null;
+    }
+
     /// <summary>Keeps the newer name of a network with running containers, which would get new interfaces under another.</summary>
     public static RestoreConflict? PlanName(Draft draft, Network reported)
     {
@@ -56,6 +64,7 @@ internal static class ReportedNetworks
         var overlapping = rivals.FirstOrDefault();
         var kept = network with
         {
+            Policy = PolicyOf(network),
             Name = namesake is null ? name : ReportedObjects.OtherName(name),
             Vni = NetworkRegistry.ChooseVni(draft, holder is null ? network.Vni : null),
             VniGiven = network.VniGiven && holder is null,
@@ -83,6 +92,11 @@ internal static class ReportedNetworks
     private static bool GivesUpVni(Snapshot registry, Network holder, Network reported) =>
         holder.CreatedAtUnixMs < reported.CreatedAtUnixMs || !registry.EndpointsOf(holder).Any()
         || registry.Nodes.Values.Any(node => node.Unadmitted);
+
+    /// <summary>Parsed again, because no node could apply a network whose policy is malformed.</summary>
+    private static NetworkPolicy? PolicyOf(Network reported) => reported.Policy is not { } policy ? null
+        : PolicyAccess.Checked(() => PolicySyntax.Apply(reported with { Policy = null },
+            new() { Allow = [.. policy.Allow], Ingress = [.. policy.Ingress], Egress = [.. policy.Egress] }, policy.ChangedAtUnixMs));
 
     /// <summary>The hosts' routes are not compared: one may be newer than the network, or of a node that has left.</summary>
     private static void Validate(Network network)

@@ -33,7 +33,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         ["vip"] = "--address=192.0.2.100/24 --vrid=51 --interface=eth0",
     };
 
-    // Alternatives are separated by " | ", and the values of a repeated flag by a space.
+    // Alternatives are separated by " | ", and the values of a repeated flag by a space. "~" is a space within a value.
     private static readonly Dictionary<string, string> Samples = new()
     {
         ["network --subnet"] = "10.20.0.0/24 | 10.20.0.0/16",
@@ -42,6 +42,9 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         ["network --gateway"] = "10.20.0.9",
         ["network --gateway6"] = "fd00:20::9",
         ["network --mtu"] = "1280 | 1300",
+        ["network --allow"] = "web~db:5432 | proxy~any web~[2001:db8::/32]:53/udp",
+        ["network --ingress"] = "enforce | audit db=enforce",
+        ["network --egress"] = "audit | web=enforce",
         ["network --label"] = "a=1 | b=x=y a=",
         ["service --network"] = "other",
         ["service --port"] = "80 | 8080:80 dns=53/udp | 8080:80 8081:80",
@@ -139,7 +142,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
             await registry.Nodes.RegisterAsync(RegistryFixture.Node(number) with
             {
                 Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, NewCapabilities.AllPortsFeature,
-                    ServiceOptions.PlacementFeature, ClientAddresses.Feature, Catalog.Feature,
+                    ServiceOptions.PlacementFeature, ClientAddresses.Feature, Catalog.Feature, NetworkPolicy.Feature,
                     NewCapabilities.AllAddressesFeature, NewCapabilities.PublishingFeature, NewCapabilities.VipMigrationFeature],
                 Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
             });
@@ -344,7 +347,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
                 .Except([$"{option.Initial}", $"{option.Default}"])],
             _ => throw new InvalidOperationException($"add sample values for '{kind} {option.Flag}' to {nameof(Samples)}"),
         };
-        return [.. Split(values[random.Next(values.Length)]).Select(value => $"{option.Flag}={value}")];
+        return [.. Split(values[random.Next(values.Length)]).Select(value => $"{option.Flag}={value.Replace('~', ' ')}")];
     }
 
     private static CliCommand CommandOf(string kind, string verb) =>
