@@ -9,7 +9,8 @@ import textwrap
 from pathlib import Path
 
 from .catalog import (
-    CHECKS, FLOATING, LIFECYCLE, NEED_DOCKER, NEED_IPVS, NEED_THREE_MANAGERS, NEW_OPTIONS, OFF_BY_PROFILE, OPERATIONS, PARTITIONS)
+    CHECKS, FLOATING, LIFECYCLE, NEED_DOCKER, NEED_IPVS, NEED_THREE_MANAGERS, NEW_OPTIONS, OFF_BY_PROFILE, OPERATIONS, PARTITIONS,
+    POLICY)
 from .cluster import TREE
 from .generator import runnable
 from .sequence import Recording
@@ -51,6 +52,7 @@ def _parser():
     add('--enable', action='append', default=[], metavar='NAME', help='switch an operation or check on (repeatable)')
     add('--disable', action='append', default=[], metavar='NAME', help='switch an operation or check off (repeatable)')
     add('--floating-vips', action='store_true', help='switch the operations on floating VIPs on')
+    add('--policy', action='store_true', help='switch the operations on network policies on')
     add('--lifecycle', type=int, choices=MANAGER_COUNTS, metavar='MANAGERS',
         help='add outages, rollbacks, restores and CA rotations, with 1 or 3 managers; --min-count then applies only to these')
     add('--profile', action='append', default=[], choices=OFF_BY_PROFILE, help='host profile of tools/lib/cluster.sh (repeatable)')
@@ -116,10 +118,11 @@ def _select(options):
     recording = options.recording
     options.profiles = list(dict.fromkeys([*(recording.profiles if recording else []), *options.profile]))
     enabled = {*OPERATIONS, *recording.checks} if recording else known - NEED_IPVS - PARTITIONS - NEW_OPTIONS
-    if options.floating_vips and recording:
-        raise ValueError('--floating-vips has no effect on recorded steps')
-    if not options.floating_vips and not recording:
-        enabled -= FLOATING
+    for flag, is_given, operations in (('--floating-vips', options.floating_vips, FLOATING), ('--policy', options.policy, POLICY)):
+        if is_given and recording:
+            raise ValueError(f'{flag} has no effect on recorded steps')
+        if not is_given and not recording:
+            enabled -= operations
     enabled = enabled.difference(*(OFF_BY_PROFILE.get(profile, ()) for profile in options.profiles))
     if 'docker' not in options.profiles:
         if wanted := NEED_DOCKER & set(options.enable):
@@ -137,8 +140,8 @@ def _select_lifecycle(options):
         if options.lifecycle:
             raise ValueError('--lifecycle has no effect on recorded steps')
         options.lifecycle = options.recording.lifecycle
-    if options.lifecycle and (options.profiles or options.floating_vips or FLOATING & set(options.enable)):
-        raise ValueError('--lifecycle cannot be used with host profiles or floating VIPs')
+    if options.lifecycle and (options.profiles or options.floating_vips or options.policy or (FLOATING | POLICY) & set(options.enable)):
+        raise ValueError('--lifecycle cannot be used with host profiles, floating VIPs or policies')
     off = {None: {*LIFECYCLE, 'registries'}, 1: NEED_THREE_MANAGERS, 3: set()}[options.lifecycle]
     if wanted := off & set(options.enable):
         raise ValueError(f'"{min(wanted)}" needs --lifecycle{" 3" if min(wanted) in NEED_THREE_MANAGERS else ""}')

@@ -6,7 +6,8 @@ from . import routes
 from .checks import cleanliness, continuity, convergence, dns, isolation, ownership, readiness, routing, truthfulness, udp_flows
 from .checks.floating_vips import Holders
 from .checks.health_summary import HealthSummary
-from .operations import containers, daemons, docker, firewall, floating_vips, lifecycle, networks, partitions, services
+from .checks.policy import Verdicts
+from .operations import containers, daemons, docker, firewall, floating_vips, lifecycle, networks, partitions, policy, services
 from .operations.base import Operation
 
 
@@ -69,6 +70,10 @@ OPERATIONS = {
     'floating-check-passes': Entry(10, floating_vips.SetCheck(passes=True)),
     'partition': Entry(30, partitions.Partition(with_quorum=True)),
     'partition-without-quorum': Entry(30, partitions.Partition(with_quorum=False)),
+    'policy-allow': Entry(30, policy.Allow()),
+    'policy-remove': Entry(10, policy.Remove()),
+    'policy-ingress': Entry(14, policy.SetMode('ingress')),
+    'policy-egress': Entry(8, policy.SetMode('egress')),
 }
 
 # They are on only with --lifecycle. They take too long to be left to chance, so the generator takes them in turns.
@@ -115,6 +120,9 @@ NEED_DOCKER = {name for name in OPERATIONS if name.startswith('docker-')}
 # They are on only with --floating-vips.
 FLOATING = {name for name in OPERATIONS if name.startswith('floating-')}
 
+# They are on only with --policy.
+POLICY = {name for name in OPERATIONS if name.startswith('policy-')}
+
 # They are on only with --enable, because each takes 20 s.
 PARTITIONS = {'partition', 'partition-without-quorum'}
 
@@ -144,6 +152,8 @@ CHECKS = {
     'published-ports': partial(routing.Reachability, routes_of=routes.published_routes),
     'floating-vips': Holders,
     'floating-ports': partial(routing.Reachability, routes_of=routes.floating_routes),
+    'one-client-port': routing.OneClientPort,
+    'verdicts': Verdicts,
     'health-summary': HealthSummary,
     'weights': partial(routing.Weights, scheduler='wrr'),
     'weights-rr': partial(routing.Weights, scheduler='rr'),

@@ -1,8 +1,9 @@
 """Derives from the model who must answer each client at each address and port. It does no I/O."""
 from dataclasses import dataclass, field, replace
 
+from . import policy
 from .state import (
-    OUTSIDE, OUTSIDE_ADDRESSES, OUTSIDE_SOURCES, PROTOCOLS, PUBLISHED_PORTS, TARGET_PORTS, Endpoint, Service, node_address,
+    OUTSIDE, OUTSIDE_ADDRESSES, OUTSIDE_SOURCES, PROTOCOLS, PUBLISHED_PORTS, TARGET_PORTS, Endpoint, Network, Service, node_address,
     node_namespace)
 
 
@@ -29,6 +30,14 @@ class Route:
     uplink: Endpoint | None = None
     # Behind a published port: the prefix in which each container must see the source of a new connection.
     seen_as: dict[str, str] = field(default_factory=dict)
+    # The network whose policy applies, and whether that refuses the connection.
+    network: Network | None = None
+    denied: bool = False
+
+    def under_policy(self, network, is_allowed):
+        if is_allowed:
+            return replace(self, network=network)
+        return replace(self, network=network, denied=True, backends={}, members=frozenset())
 
     @property
     def key(self):
@@ -62,7 +71,9 @@ def container_routes(model):
                 continue
             for family, address in server.addresses.items():
                 for protocol in PROTOCOLS:
-                    yield _direct('container', client.container, address, protocol, server.container.namespace, client.addresses[family])
+                    route = _direct('container', client.container, address, protocol, server.container.namespace, client.addresses[family])
+                    is_allowed = policy.allows(client.network, client, [policy.groups(server)], route.port, protocol)
+                    yield route.under_policy(client.network, is_allowed)
 
 
 def egress_routes(model):
@@ -70,22 +81,29 @@ def egress_routes(model):
         for family, address in OUTSIDE_ADDRESSES.items():
             if model.has_egress(container, family):
                 for protocol in PROTOCOLS:
-                    yield _direct('egress', container, address, protocol, address, node_address(container.node, family))
+                    route = _direct('egress', container, address, protocol, address, node_address(container.node, family))
+                    yield _leaving(route, model.uplinks(container, family)[0], policy.INTERNET)
+
+
+def _leaving(route, uplink, destination):
+    return route.under_policy(uplink.network, policy.allows_egress(uplink, destination, route.port, route.protocol))
 
 
 def vip_routes(model):
     for service in model.services.values():
         served = {(port.target, port.protocol) for port in service.ports}
-        clients = [(client.container.namespace, client.container.node, client.addresses)
+        clients = [(client.container.namespace, client.container.node, client.addresses, client)
                    for client in model.endpoints_on(service.network)]
         if model.has_host_access(service.network):
-            clients += [(node_namespace(node), node, {}) for node in model.nodes]
-        for namespace, node, sources in clients:
+            clients += [(node_namespace(node), node, {}, policy.HOST) for node in model.nodes]
+        for namespace, node, sources, client in clients:
             for family, address in service.addresses.items():
                 for port in TARGET_PORTS:
                     for protocol in PROTOCOLS:
                         pool = _pool(model, service, family) if not served or (port, protocol) in served else ({}, frozenset())
-                        yield Route('VIP', namespace, address, port, protocol, port, *pool, service, node, sources.get(family))
+                        route = Route('VIP', namespace, address, port, protocol, port, *pool, service, node, sources.get(family))
+                        if (verdict := policy.vip_verdict(model, service, client, port, protocol)) is not None:
+                            yield route.under_policy(service.network, verdict)
 
 
 def published_routes(model):
@@ -102,7 +120,8 @@ def published_routes(model):
 def _published_port(model, node, service, port):
     entrances = [(OUTSIDE, None, node_address(node, family), family) for family in service.network.families]
     entrances.append((node_namespace(node), node, '127.0.0.1', 4))
-    entrances += [(c.namespace, c.node, node_address(node), 4) for c in model.containers.values() if model.has_egress(c)]
+    uplinks = {c.namespace: model.uplinks(c)[0] for c in model.containers.values() if model.has_egress(c)}
+    entrances += [(namespace, uplink.container.node, node_address(node), 4) for namespace, uplink in uplinks.items()]
     if service.keeps_client_address:
         entrances += [(node_namespace(other), other, node_address(node), 4) for other in model.nodes if other != node]
     for client, client_node, address, family in entrances:
@@ -112,8 +131,9 @@ def _published_port(model, node, service, port):
             continue
         pool = _pool(model, service, family, None if service.publish == 'ingress' else node)
         source = None if client_node == node else OUTSIDE_SOURCES[family] if client == OUTSIDE else node_address(client_node)
-        yield Route('published port', client, address, port.published, port.protocol, port.target, *pool, service, node,
-                    seen_as=dict(_sources_seen(model, service, node, port.protocol, family, source)))
+        route = Route('published port', client, address, port.published, port.protocol, port.target, *pool, service, node,
+                      seen_as=dict(_sources_seen(model, service, node, port.protocol, family, source)))
+        yield _leaving(route, uplinks[client], policy.HOST) if client in uplinks else route
 
 
 def _sources_seen(model, service, entry, protocol, family, source):

@@ -52,12 +52,31 @@ class Port(NamedTuple):
         return f'{self.protocol}{self.target}'
 
 
+class Rule(NamedTuple):
+    source: str
+    destination: str
+    # PORT/PROTOCOL, or None for all.
+    ports: str | None
+
+    @property
+    def words(self):
+        return self.source, f'{self.destination}:{self.ports}' if self.ports else self.destination
+
+
 @dataclass
 class Network:
     name: str
     subnet: int
     families: tuple[int, ...]
     internal: bool
+    rules: set[Rule] = field(default_factory=set)
+    # Modes by group; the network's own is under ''.
+    ingress: dict[str, str] = field(default_factory=dict)
+    egress: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def is_enforced(self):
+        return 'enforce' in [*self.ingress.values(), *self.egress.values()]
 
     def address(self, host, family=4):
         return f'10.77.{self.subnet}.{host}' if family == 4 else f'fd00:77:{self.subnet}::{host or ""}'

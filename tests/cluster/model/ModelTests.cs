@@ -41,9 +41,27 @@ public sealed class ModelTests(ITestOutputHelper output)
         Run(TimeSpan.FromMinutes(15), [option, .. ClientAddress, "--seed", seed, "--steps", "50"]), StringComparison.OrdinalIgnoreCase);
 
     [Fact]
+    public void Docker_backends_on_two_networks_see_the_client_through_restarts_and_failovers() => Assert.Contains(
+        "PASSED: replay, 23 steps", ModelProgram.Replay(TimeSpan.FromMinutes(15), "client-address", "--profile=docker").Succeeded().Output,
+        StringComparison.Ordinal);
+
+    [Fact]
     [Trait("Category", "Soak")]
     public void Half_an_hour_with_floating_VIPs_agrees_with_the_model() =>
         Run(TimeSpan.FromMinutes(45), [.. ClientAddress, "--floating-vips", "--duration", "1800", "--min-count", "5", "--quiet"]);
+
+    [Fact]
+    public void A_sequence_with_every_policy_operation_agrees_with_the_model()
+    {
+        var steps = Run(TimeSpan.FromMinutes(10), "--policy", "--seed", "1", "--steps", "50");
+        Assert.All(["allow", "remove", "ingress", "egress"], operation =>
+            Assert.Contains($" policy-{operation} ", steps, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void Half_an_hour_with_policies_agrees_with_the_model() =>
+        Run(TimeSpan.FromMinutes(45), "--policy", "--duration", "1800", "--min-count", "5", "--quiet");
 
     [Fact]
     public void Clients_that_can_reach_some_backend_get_only_answers_during_partitions_of_the_overlay()

@@ -13,6 +13,10 @@ public sealed class StockClientAddressTests
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     [Fact]
+    public void Debians_kernel_agrees_with_the_model_through_restarts_and_failovers() =>
+        ModelProgram.Replay(TimeSpan.FromMinutes(30), "client-address", "--settle", "180").Succeeded();
+
+    [Fact]
     public void Debians_kernel_keeps_the_clients_address_and_resets_connections_at_a_move()
     {
         using var lab = new ServiceCluster();

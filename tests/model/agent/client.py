@@ -1,4 +1,5 @@
 """The client side of an agent. An outcome is a server's answer, or a text that starts with '!' and says why there was none."""
+import contextlib
 import errno
 import itertools
 import os
@@ -12,7 +13,7 @@ from .senders import Senders
 from .server import open_socket
 
 # Below the kernel's ephemeral ports.
-UDP_SOURCE_PORTS = range(10000, 32000)
+SOURCE_PORTS = range(10000, 32000)
 
 
 def _failure(error):
@@ -34,16 +35,22 @@ class Client:
         self._probes = Probes()
         self._counter = itertools.count(os.getpid() * 997)
 
-    def _connect(self, address, port, protocol, timeout):
+    def _next_port(self):
+        return SOURCE_PORTS[next(self._counter) % len(SOURCE_PORTS)]
+
+    def _connect(self, address, port, protocol, timeout, shared_port=None):
         connection = open_socket(address, protocol)
         try:
             connection.settimeout(timeout)
             if protocol == 'tcp':
                 # A reset leaves no socket in TIME_WAIT.
                 connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 0))
-            else:
+            if shared_port:
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                connection.bind(('', shared_port))
+            elif protocol == 'udp':
                 # A random port would sometimes continue a tracked flow instead of starting a new one.
-                connection.bind(('', UDP_SOURCE_PORTS[next(self._counter) % len(UDP_SOURCE_PORTS)]))
+                connection.bind(('', self._next_port()))
             connection.connect((address, port))
         except OSError:
             connection.close()
@@ -63,6 +70,17 @@ class Client:
             if outcome.startswith('!'):
                 break
         return outcomes
+
+    def sample_from_one_port(self, addresses, port, protocol, timeout):
+        """Connects one source port to all addresses, and uses each connection twice. Returns the outcomes for each address."""
+        shared_port = self._next_port()
+        with contextlib.ExitStack() as stack:
+            try:
+                connections = [stack.enter_context(self._connect(address, port, protocol, timeout, shared_port)) for address in addresses]
+            except OSError as error:
+                return [[_failure(error)] for _ in addresses]
+            first = [_exchange(connection) for connection in connections]
+            return list(zip(first, map(_exchange, connections)))
 
     def resolve(self, server, name, kind, protocol, timeout):
         """Sends one query, and returns the response code and the answers."""

@@ -61,9 +61,10 @@ class HealthSummary(Check):
 
     def _answers(self, service, timeout):
         calls = [sample_call(route, timeout) for route in vip_routes(self.model) if route.service is service and ':' not in route.address
+                 and not route.denied
                  and (not service.ports or any((port.target, port.protocol) == (route.port, route.protocol) for port in service.ports))]
         if not calls:
-            # Without a VIP, clients go to the addresses in DNS, which the check `names` has compared with these.
+            # Without a VIP that somebody may use, clients go to the addresses in DNS, which the check `names` has compared with these.
             backends = [(e.container.namespace, e.addresses[4]) for e in self.model.members(service) if e.eligible]
             calls = [Call(client, 'sample', dict(address=address, port=TARGET_PORTS[0], protocol='tcp', timeout=timeout))
                      for client, address in backends + [(OUTSIDE, address) for address in service.external]]

@@ -3,8 +3,9 @@ import math
 from collections import Counter
 from ipaddress import ip_address, ip_network
 
-from ..routes import published_routes, vip_routes
-from ..traffic import SILENCE_TIMEOUT, parse_answer, sample_call
+from ..routes import floating_routes, published_routes, vip_routes
+from ..state import OUTSIDE
+from ..traffic import ANSWER_TIMEOUT, SILENCE_TIMEOUT, Call, parse_answer, sample_call
 from .base import Check
 
 # More than the MTU, so that a path that drops full-sized packets is noticed.
@@ -68,7 +69,7 @@ class Reachability(Check):
     @staticmethod
     def _must_refuse(route):
         # ICMP errors are rate-limited, and a host's firewall may drop what is not published.
-        return route.kind == 'VIP' and route.protocol == 'tcp'
+        return (route.kind == 'VIP' or route.denied) and route.protocol == 'tcp'
 
     def _call(self, route):
         if not route.backends:
@@ -92,6 +93,25 @@ class Reachability(Check):
                 yield f'{route}: the client should stay on one backend, but reached {servers}'
             elif not route.sticky and servers != sorted(route.backends):
                 yield f'{route}: reached only {servers} of {sorted(route.backends)}'
+
+
+class OneClientPort(Check):
+    """With --keep-client-address, a backend gets the same addresses and ports twice if a client uses one port towards two nodes."""
+
+    # Several of the connections reach the same backend only by chance, so a repetition could hide a conflict.
+    eventual = False
+
+    def differences(self):
+        groups = {}
+        for route in [*published_routes(self.model), *floating_routes(self.model)]:
+            if route.client == OUTSIDE and route.backends and route.service.keeps_client_address:
+                groups.setdefault((route.port, route.protocol, ':' in route.address), []).append(route)
+        calls = [Call(OUTSIDE, 'sample_from_one_port',
+                      dict(addresses=[route.address for route in routes], port=port, protocol=protocol, timeout=ANSWER_TIMEOUT))
+                 for (port, protocol, _), routes in groups.items()]
+        for routes, results in zip(groups.values(), self.traffic.run(calls)):
+            for route, outcomes in zip(routes, results):
+                yield from list(wrong_answers(route, outcomes)) or wrong_sources(route, outcomes)
 
 
 class RemovedVips(Check):

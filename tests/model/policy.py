@@ -1,0 +1,48 @@
+"""Derives from the model what a network's policy refuses. It does no I/O, and shares no code with the product."""
+from .state import Endpoint
+
+HOST, INTERNET, ANY = 'host', 'internet', 'any'
+
+
+def groups(endpoint):
+    labelled = endpoint.container.docker.services if endpoint.container.docker else set()
+    return endpoint.services | labelled or {endpoint.container.name}
+
+
+def _is_enforced(modes, names):
+    return 'enforce' in ([modes[name] for name in names if name in modes] or [modes.get('')])
+
+
+def _has_rule(network, sources, destinations, port, protocol):
+    return any(rule.source in {*sources, ANY} and rule.destination in destinations and rule.ports in (None, f'{port}/{protocol}')
+               for rule in network.rules)
+
+
+def _names(client):
+    return groups(client) if isinstance(client, Endpoint) else {HOST}
+
+
+def allows(network, client, servers, port, protocol):
+    """`client` is an endpoint or HOST. `servers` has the groups of each server that the connection might go to."""
+    return (not any(_is_enforced(network.ingress, server) for server in servers)
+            or _has_rule(network, _names(client), set.intersection(*servers) | {ANY}, port, protocol))
+
+
+def allows_egress(client, destination, port, protocol):
+    """`destination` is HOST or INTERNET."""
+    network = client.network
+    return not _is_enforced(network.egress, groups(client)) or _has_rule(network, groups(client), {destination}, port, protocol)
+
+
+def vip_verdict(model, service, client, port, protocol):
+    """None where it depends on the balancer or its choice, as the manual says for backends in different groups."""
+    network = service.network
+    servers = [groups(endpoint) for endpoint in model.members(service)] + [{service.name}] * bool(service.external) or [{service.name}]
+    if service.external and any(other.is_enforced for other in model.networks.values()) and (
+            any(other is not service and other.external for other in model.services.values())
+            or (client != HOST and model.uplinks(client.container)[:1] != [client])):
+        # The backend's address is also another service's, or is reached through another network.
+        return None
+    if allows(network, client, servers, port, protocol):
+        return True
+    return None if client != HOST and any(allows(network, client, [server], port, protocol) for server in servers) else False
