@@ -228,6 +228,7 @@ internal static class Pages
     [
         new("docs/start/two-hosts.md"),
         new("docs/start/tutorial.md") { Untyped = [("$ ", "takes Compose and the example's images: TutorialTests")] },
+        new("docs/guides/policy.md") { Untyped = [("overlaynet", "takes the tutorial's shop: PolicyGuideTests")] },
         new("docs/guides/https.md") { Untyped = [("$ ", "takes Compose, Traefik and an ACME server: HttpsGuideTests")] },
         new("docs/guides/networks.md")
         {

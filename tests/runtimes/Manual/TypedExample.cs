@@ -23,23 +23,25 @@ internal sealed class TypedExample : IDisposable
     public string Folder { get; }
 
     /// <summary>Types every command under a heading of the page.</summary>
-    public void Type(string heading)
+    /// <param name="sequel">Another page that goes on with the same example.</param>
+    public void Type(string heading, string? sequel = null)
     {
-        var path = Path.Combine(Tree.Root, _page);
+        var name = sequel ?? _page;
+        var path = Path.Combine(Tree.Root, name);
         var page = File.ReadAllLines(path);
         var begin = Array.IndexOf(page, $"## {heading}");
         var end = Array.FindIndex(page, begin + 1, line => line.StartsWith("## ", StringComparison.Ordinal));
         var lines = ManualPage.Blocks(path).SelectMany(block => block.Lines)
             .Where(line => line.ShownAt > begin && (end < 0 || line.ShownAt < end)).ToList();
-        Assert.True(begin >= 0 && lines.Count > 0, $"{_page} has no commands under '{heading}'");
+        Assert.True(begin >= 0 && lines.Count > 0, $"{name} has no commands under '{heading}'");
         foreach (var line in lines)
         {
-            foreach (var node in line.On ?? throw new InvalidOperationException($"{_page} does not say where to run '{line.Text}'"))
+            foreach (var node in line.On ?? throw new InvalidOperationException($"{name} does not say where to run '{line.Text}'"))
             {
                 if (line.Text == "reboot")
                     Reboot(Docker.Hosts[node - 1]);
                 else if (Run(node, line.Text) is var result && result.Code == (line.Refused ? 1 : 0))
-                    Output.Compare(_page, line, result.Output);
+                    Output.Compare(name, line, result.Output);
                 else
                     Assert.Fail($"node{node}$ {line.Text}\n{result.Output}{Run(node, "overlaynet compose ps").Output}");
             }

@@ -40,11 +40,12 @@ internal static class ShopImages
             File.WriteAllText($"{work}/start-postgres", StartPostgres);
             File.Copy($"{Example}/app/app.py", $"{work}/app.py");
             Directory.CreateDirectory($"{work}/usr/local/bin");
-            File.CreateSymbolicLink($"{work}/usr/local/bin/wget", "/bin/busybox");
+            foreach (var program in new[] { "wget", "nc" })
+                File.CreateSymbolicLink($"{work}/usr/local/bin/{program}", "/bin/busybox");
             Commands.Run("tar", "-cf", $"{work}/root.tar", "--exclude=libLLVM*", "--exclude=libz3*", "--exclude=bitcode",
                 "--exclude=./var/lib/apt", "--exclude=./usr/share/doc", "--exclude=./usr/share/locale", "--exclude=perl*",
                     "--exclude=./dev/*",
-                "-C", root, ".", "-C", work, "./start-postgres", "./app.py", "./usr/local/bin/wget").Succeeded();
+                "-C", root, ".", "-C", work, "./start-postgres", "./app.py", "./usr/local/bin").Succeeded();
             Import(hosts[0], $"{work}/root.tar");
             // As if from a registry. The application's images are left for the deployment to copy.
             hosts[0].Run("save", "--output", $"{work}/images.tar", "shop-base", "nginx:alpine", "postgres:17");
