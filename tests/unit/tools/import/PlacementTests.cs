@@ -114,11 +114,12 @@ public sealed class PlacementTests : ImportFixture
     public async Task Settings_come_from_x_overlaynet()
     {
         await Apply((await Import(Project("web: {x-overlaynet: {drain: 7s, serve-starting: false, allow-from: [10.0.0.0/8]}}",
-            "networks: {default: {x-overlaynet: {encrypted: true}}}"))).Output);
+            "networks: {default: {x-overlaynet: {encrypted: true, allow: [web db:5432], ingress: [enforce]}}}"))).Output);
 
         var service = Assert.Single(Registry.Current.Services.Values);
         Assert.Equal((7, false, 1), (service.DrainSeconds, service.ServeStarting, service.AllowFrom!.Count));
-        Assert.True(Assert.Single(Registry.Current.Networks.Values).Encrypted);
+        var network = Assert.Single(Registry.Current.Networks.Values);
+        Assert.Equal((true, true, "web db:5432"), (network.Encrypted, network.EnforcesPolicy, Assert.Single(network.Policy!.Allow)));
     }
 
     [Theory]
