@@ -62,7 +62,10 @@ public sealed record PolicyChange
 
 /// <summary>Connections from one party to a port of another.</summary>
 /// <param name="From">The client's groups, or <c>host</c>.</param>
-/// <param name="To">The server's groups; or an outside address, followed by <c>internet</c> or <c>host</c> if it is that.</param>
+/// <param name="To">
+/// The server's groups, and <c>(external)</c> for an external backend; or an outside address, followed by <c>internet</c> or <c>host</c>
+/// if it is that.
+/// </param>
 /// <param name="Protocol">The IP protocol's number; 1 also stands for ICMPv6.</param>
 /// <param name="Port">0 for other protocols than TCP and UDP.</param>
 public record PolicyFlow(IReadOnlyList<string> From, IReadOnlyList<string> To, int Protocol, int Port);
@@ -91,7 +94,11 @@ public sealed record NodeFlows(IReadOnlyList<RecordedFlow> Flows, long OverflowA
 
 /// <summary>What all nodes have recorded in a network.</summary>
 /// <param name="Gaps">Why flows may be missing, with a sentence for each reason.</param>
-public sealed record NetworkFlows(string Network, IReadOnlyList<RecordedFlow> Flows, IReadOnlyList<string> Gaps);
+public sealed record NetworkFlows(string Network, IReadOnlyList<RecordedFlow> Flows, IReadOnlyList<string> Gaps)
+{
+    /// <summary>False: a node has not answered.</summary>
+    public bool HasAllNodes { get; init; } = true;
+}
 
 /// <summary>What a policy says about a flow.</summary>
 /// <param name="Mode">The mode that applies to the flow.</param>

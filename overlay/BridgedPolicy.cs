@@ -95,7 +95,7 @@ internal static class BridgedPolicy
         Rule("reply through IPVS", e => AtVip(e, ipv6, isDestination: false).LoadMac(DestinationMac, 0).LoadPort(isDestination: false, 2)
             .LoadPort(isDestination: true, 3).Lookup(VipReplies, 0).Dynset(NfDynset.Update, VipReplies, 0).Accept()),
         Rule("the client's node decides", e => FromThisNode(AtVip(e, ipv6, isDestination: false))
-            .LoadMac(DestinationMac, 0).Lookup(Local, 0, inverted: true).LoadMac(DestinationMac, 0).Lookup(Routers, 0).Accept()),
+            .LoadMac(DestinationMac, 0).Lookup(Local, 0, inverted: true).LoadMac(DestinationMac, 0).Map(Routers, 0, 0).Accept()),
     ];
 
     private static NfExpressions AtVip(NfExpressions e, bool ipv6, bool isDestination) =>

@@ -15,7 +15,7 @@ internal static class PolicyChains
     public const string TableName = "overlaynet-policy";
 
     /// <summary>Chains. Each table defines the last three itself.</summary>
-    public const string Judge = "judge", Pass = "pass", Admit = "admit", Tolerate = "tolerate", Refuse = "refuse";
+    public const string Judge = "judge", Permit = "permit", Pass = "pass", Admit = "admit", Tolerate = "tolerate", Refuse = "refuse";
 
     /// <summary>Sets.</summary>
     public const string Routers = "routers", Indirect = "indirect", Seen = "seen", Denied = "denied", Overflow = "overflow";
@@ -50,10 +50,10 @@ internal static class PolicyChains
         ],
     }
         .With(new NfChain(Pass), Rule("", e => e.Assign(NfMeta.Mark, 0).Assign(NfMeta.Priority, 0).Accept()))
+        .With(new NfChain(Permit), [.. Lookups(anySource: false), .. Lookups(anySource: true)])
         .With(new NfChain(Judge),
         [
-            .. Lookups(anySource: false),
-            .. Lookups(anySource: true),
+            Rule("", e => e.Jump(Permit)),
             Rule("no rule", e => e.Has(NfMeta.Priority, EnforcedIngress).Goto(Refuse)),
             Rule("no rule", e => e.Has(NfMeta.Priority, Indirect).Has(NfMeta.Mark, EnforcedEgress).Goto(Refuse)),
             Rule("not enforced", e => e.Goto(Tolerate)),
@@ -71,7 +71,8 @@ internal static class PolicyChains
             NfElement.Of(Allowed, [.. Number(one.From), .. Number(one.To), .. Port(one.Protocol, one.Port)])),
         .. Members(EnforcedIngress, policy.EnforcedIngress),
         .. Members(EnforcedEgress, policy.EnforcedEgress),
-        .. Members(Indirect, policy.Containers.Select(one => one.RoutedIdentity).Concat(policy.Outside.Select(one => one.Identity))),
+        .. Members(Indirect, policy.Containers.Select(one => one.RoutedIdentity).Concat(policy.Outside.Select(one => one.Identity))
+            .Concat(policy.External)),
     ];
 
     /// <summary>Accepts frames from or to a node's own link.</summary>

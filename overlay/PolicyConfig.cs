@@ -15,6 +15,9 @@ public sealed class PolicyConfig
     /// <summary>The identities that the kernel assigns without a lookup, and the first of all others.</summary>
     public const uint Host = 1, Multicast = 2, FirstFree = 16;
 
+    /// <summary>Another table of the network's namespace gives this mark to a packet that it will take for the node itself.</summary>
+    public const uint ExemptMark = 0x64000000;
+
     /// <summary>Of the nodes' own links, without those of the ingress addresses.</summary>
     public required IReadOnlyList<MacAddress> NodeMacs { get; init; }
 
@@ -25,6 +28,12 @@ public sealed class PolicyConfig
 
     /// <summary>The longest prefix counts. With both default routes, they cover every address.</summary>
     public required IReadOnlyList<(IPNetwork Range, uint Identity)> Outside { get; init; }
+
+    /// <summary>The addresses among <see cref="Servers"/> that are outside, so that a permission for their range counts too.</summary>
+    public required IReadOnlyList<IPAddress> ExternalAddresses { get; init; }
+
+    /// <summary>The identities of servers to which a connection may leave the network.</summary>
+    public required IReadOnlySet<uint> External { get; init; }
 
     public required IReadOnlyList<IPAddress> Vips { get; init; }
 

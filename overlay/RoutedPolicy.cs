@@ -16,8 +16,8 @@ internal static class RoutedPolicy
     /// <summary>Suffix of the records that have an outside address in place of the destination's identity.</summary>
     public const string Out = "_out";
 
-    private const string Answer = "answer", Leave = "leave", Inside = "inside", Ports = "ports", Outside = "outside",
-        RecordedEgress = "recorded_egress";
+    private const string Answer = "answer", Locate = "locate", ByAddress = "by_address", Inside = "inside", Ports = "ports",
+        External = "external", Outside = "outside", RecordedEgress = "recorded_egress";
 
     // NFT_REJECT_ICMPX_PORT_UNREACH, NF_CT_STATE_RELATED and RTN_UNICAST.
     private const byte PortUnreachable = 1;
@@ -45,7 +45,8 @@ internal static class RoutedPolicy
             Rule("an answer could leave the network", e => e.Has(NfMeta.Mark, Indirect).Drop()),
             Rule("", e => e.Goto(Answer)),
         ])
-        .With(new NfChain(Leave), [.. Families.SelectMany(OutsideLookups), Rule("", e => e.Goto(Judge))])
+        .With(new NfChain(Locate), Families.SelectMany(OutsideLookups))
+        .With(new NfChain(ByAddress), Rule("", e => e.Jump(Locate)), Rule("", e => e.Jump(Permit)))
         // Before conntrack, which has not seen the bridged packets of the flow.
         .With(NfChain.Base("refused", "filter", NfHook.PreRouting, NfPriority.Raw - 10),
             Rule("refused by the bridge table", e => e.Is(NfMeta.Mark, RefusedMark).Goto(Answer)))
@@ -55,6 +56,7 @@ internal static class RoutedPolicy
             Rule("reply", e => e.Ct(NfCt.Direction, 0).Compare(NfCompare.Equal, 0, [1]).Accept()),
             Rule("ICMP error", e => e.Ct(NfCt.State, 0).Bitwise(0, 0, Number(Related), new byte[4])
                 .Compare(NfCompare.NotEqual, 0, new byte[4]).Accept()),
+            Rule("for this node", e => e.Is(NfMeta.Mark, PolicyConfig.ExemptMark).Accept()),
             Rule("from this node", e => e.MatchInputInterface("lo").Accept()),
             Rule("to an export", e => e.MatchInputPrefix(PeerLink.Prefix).Accept()),
             .. PassNodes("judged by another node", SourceMac),
@@ -66,8 +68,9 @@ internal static class RoutedPolicy
             Rule("DNS and published ports", e => e.Fib(NfFibFlags.Destination, NfFibResult.AddressType, 0)
                 .Compare(NfCompare.NotEqual, 0, Number(Unicast)).Goto(Pass)),
             .. subnets.Select(subnet => Rule("not known", e => e.To(subnet).Assign(NfMeta.Priority, PolicyConfig.Unknown).Goto(Judge))),
-            Rule("egress", e => e.Has(NfMeta.Mark, RecordedEgress).Goto(Leave)),
-            Rule("open egress", e => e.Goto(Pass)),
+            Rule("open egress", e => e.Has(NfMeta.Mark, RecordedEgress, inverted: true).Goto(Pass)),
+            Rule("egress", e => e.Jump(Locate)),
+            Rule("egress", e => e.Goto(Judge)),
         ]);
 
     public static IEnumerable<NfElement> Elements(PolicyConfig policy) =>
@@ -79,6 +82,7 @@ internal static class RoutedPolicy
         .. policy.Servers.Select(server => server.Protocol == 0 ? Address(Inside, server.Address, Number(server.Identity))
             : NfElement.Of(Of(Ports, server.Address.IsIPv6()), [.. server.Address.GetAddressBytes(), .. Port(server.Protocol, server.Port)],
                 Number(server.Identity))),
+        .. policy.ExternalAddresses.Select(address => Address(External, address)),
         .. Members(Outside, policy.Outside.Select(one => one.Identity)),
         .. Members(RecordedEgress, policy.RecordedEgress),
         .. policy.Outside.OrderByDescending(one => one.Range.PrefixLength).SelectMany(one => Expand(one.Range, one.Identity))
@@ -89,6 +93,7 @@ internal static class RoutedPolicy
     [
         .. Enumerable.Range(0, Length(ipv6) + 1).Select(bytes => Prefixes(ipv6, bytes)).Append(Of(Inside, ipv6))
             .Select(name => IdentityMap(name, Length(ipv6), AddressType(ipv6))),
+        AddressSet(Of(External, ipv6), ipv6),
         IdentityMap(Of(Ports, ipv6), Length(ipv6) + 8, AddressType(ipv6), NfType.InetProtocol, NfType.InetService),
         .. Records.Select(record => Record(
             Set(Of(record + Out, ipv6), Length(ipv6) + 12, NfType.Mark, AddressType(ipv6), NfType.InetProtocol, NfType.InetService))),
@@ -102,6 +107,7 @@ internal static class RoutedPolicy
 
     private static NamedRule[] ServerLookups(bool ipv6) =>
     [
+        Rule("an external backend's address", e => e.Family(ipv6).LoadDestination(ipv6).Lookup(Of(External, ipv6), 0).Jump(ByAddress)),
         Rule("an external backend", e => JudgeAs(e.Family(ipv6).LoadDestination(ipv6).Meta(NfMeta.L4Protocol, Length(ipv6) / 4)
             .LoadPort(isDestination: true, Length(ipv6) / 4 + 1), Of(Ports, ipv6))),
         Rule("a container or service", e => JudgeAs(e.Family(ipv6).LoadDestination(ipv6), Of(Inside, ipv6))),
@@ -111,8 +117,8 @@ internal static class RoutedPolicy
     private static IEnumerable<NamedRule> OutsideLookups(bool ipv6) =>
         from bytes in Enumerable.Range(0, Length(ipv6) + 1).Reverse()
         let mask = (byte[])[.. Enumerable.Repeat(byte.MaxValue, bytes), .. new byte[Length(ipv6) - bytes]]
-        select Rule("", e =>
-            JudgeAs(e.Family(ipv6).LoadDestination(ipv6).Bitwise(0, 0, mask, new byte[mask.Length]), Prefixes(ipv6, bytes)));
+        select Rule("", e => e.Family(ipv6).LoadDestination(ipv6).Bitwise(0, 0, mask, new byte[mask.Length])
+            .Map(Prefixes(ipv6, bytes), 0, 0).MetaSet(NfMeta.Priority, 0).Verdict(NfVerdict.Return));
 
     private static string Prefixes(bool ipv6, int bytes) => $"{Of("prefixes", ipv6)}_{bytes * 8}";
 

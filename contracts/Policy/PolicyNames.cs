@@ -16,6 +16,9 @@ public static class PolicyNames
     /// <summary>After a group: what its containers forward, or send from other addresses than their own.</summary>
     public const string Routed = "/routed";
 
+    /// <summary>Among a server's names, although no rule can name it: the connection leaves the network, so it is egress too.</summary>
+    public const string External = "(external)";
+
     /// <summary>The endpoint's label, and the driver option, with further groups, separated by commas.</summary>
     public const string GroupLabel = "overlaynet.group";
 
@@ -43,6 +46,9 @@ public static class PolicyNames
 
     /// <summary>Whether the names are those of an outside destination, as in <see cref="PolicyFlow.To"/>.</summary>
     public static bool IsOutside(IReadOnlyList<string> names) => OutsideAddress(names) is not null;
+
+    /// <summary>Whether the client's egress mode applies to a server with these names.</summary>
+    public static bool IsEgress(IReadOnlyList<string> names) => IsOutside(names) || IsRouted(names) || names.Contains(External);
 
     public static IPAddress? OutsideAddress(IReadOnlyList<string> names) =>
         names is [var first, ..] && !IsGroup(first) && IPAddress.TryParse(first, out var address) ? address : null;

@@ -11,6 +11,9 @@ public sealed record PolicyParty(IReadOnlyList<string> Names)
 
     /// <summary>Of an external backend with a port of its own: the service's port, which rules name. Otherwise 0.</summary>
     public int ServicePort { get; init; }
+
+    /// <summary>Of an external backend: its address, for which a rule allows the connection too.</summary>
+    public IPAddress? Address { get; init; }
 }
 
 /// <summary>A service VIP, or a backend that is not a container.</summary>
@@ -80,10 +83,12 @@ public sealed class PolicyParties(Network network, IEnumerable<Endpoint> endpoin
     /// <returns>Null: an address of the network that no known container or service has.</returns>
     public PolicyParty? At(IPAddress address, int protocol, int port) =>
         Servers.GetValueOrDefault(new(address, protocol, port)) ?? ContainerAt(address) ?? Servers.GetValueOrDefault(new(address, 0, 0))
-        ?? (network.Subnets().Any(subnet => subnet.Contains(address)) ? null : new(outside.NamesOf(address)));
+        ?? (IsInside(address) ? null : new(outside.NamesOf(address)));
 
     public CheckedFlow Check(PolicyParty from, PolicyParty to, int protocol, int port)
     {
+        if (to.Address is { } address && Check(from, new(outside.NamesOf(address)), protocol, port) is { Verdict.Rule: not null } byAddress)
+            return byAddress;
         var flow = new PolicyFlow(from.Names, to.Names, protocol, to.ServicePort > 0 ? to.ServicePort : port);
         return new(network.Name, flow, Rules.Judge(flow, to.Ingress));
     }
@@ -102,20 +107,31 @@ public sealed class PolicyParties(Network network, IEnumerable<Endpoint> endpoin
         string[] own = [ServiceGroups[service.Service.Id]];
         var backends = service.All.Select(one => one.Origin == BackendOrigin.Container ? GroupsOf(one.Endpoint) : own)
             .DefaultIfEmpty(own).ToList();
-        return new([.. own.Union(backends.Aggregate((common, groups) => [.. common.Intersect(groups)]))])
+        string[] external = service.All.Any(one => one.Origin == BackendOrigin.External) ? [PolicyNames.External] : [];
+        return new([.. own.Union(backends.Aggregate((common, groups) => [.. common.Intersect(groups)])), .. external])
         {
             Ingress = backends.Max(groups => Rules.IngressOf(groups)),
         };
     }
 
+    /// <summary>For a connection to a service's port that a container's own balancer has sent to this backend.</summary>
+    public CheckedFlow Check(PolicyParty from, Backend backend, Service service, int protocol, int port) =>
+        backend.Origin == BackendOrigin.Container ? Check(from, new PolicyParty(GroupsOf(backend.Endpoint)), protocol, port)
+        : backend.Address is { } address && At(address, protocol, backend.PortFor(port)) is { } server
+            ? Check(from, server, protocol, backend.PortFor(port))
+        : Check(from, new PolicyParty([ServiceGroups[service.Id]]), protocol, port);
+
+    private bool IsInside(IPAddress address) => network.Subnets().Any(subnet => subnet.Contains(address));
+
     private IEnumerable<(PolicyServer Server, PolicyParty Party)> ServersOf(ServiceBackends backends)
     {
-        var (service, party) = (backends.Service, new PolicyParty([ServiceGroups[backends.Service.Id]]));
-        var vip = VipOf(backends);
+        var (service, name, vip) = (backends.Service, ServiceGroups[backends.Service.Id], VipOf(backends));
         return new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>().Select(address => (new PolicyServer(address, 0, 0), vip)).Concat(
             from backend in backends.All
             where backend.Origin != BackendOrigin.Container
             from address in backend.Addresses
+            let isOutside = backend.Origin == BackendOrigin.External && !IsInside(address)
+            let party = isOutside ? new PolicyParty([name, PolicyNames.External]) { Address = address } : new([name])
             from one in PortsOf(service, backend)
             select (new PolicyServer(address, one.Protocol, one.Port), party with { ServicePort = one.ServicePort }));
     }

@@ -54,7 +54,7 @@ public sealed class PolicyRules
     /// <param name="ingress">Replaces the mode that follows from the destination's groups.</param>
     public PolicyVerdict Judge(PolicyFlow flow, PolicyMode? ingress = null)
     {
-        var egress = PolicyNames.IsOutside(flow.To) || PolicyNames.IsRouted(flow.To) ? EgressOf(flow.From) : PolicyMode.Open;
+        var egress = PolicyNames.IsEgress(flow.To) ? EgressOf(flow.From) : PolicyMode.Open;
         var rules =
             from source in SourceNames(flow.From)
             from destination in DestinationNames(flow.To)

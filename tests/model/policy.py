@@ -43,6 +43,17 @@ def vip_verdict(model, service, client, port, protocol):
             or (client != HOST and model.uplinks(client.container)[:1] != [client])):
         # The backend's address is also another service's, or is reached through another network.
         return None
+    if service.external and client != HOST and (
+            _is_enforced(network.egress, groups(client)) or _has_rule(network, groups(client), {INTERNET}, port, protocol)):
+        return _external_verdict(model, service, client, port, protocol)
     if allows(network, client, servers, port, protocol):
         return True
     return None if client != HOST and any(allows(network, client, [server], port, protocol) for server in servers) else False
+
+
+def _external_verdict(model, service, client, port, protocol):
+    """External backends are on the internet: a rule for either name counts, and so does either mode."""
+    network, names = service.network, groups(client)
+    if list(model.members(service)) or 6 in network.families or not service.ports:
+        return None
+    return _has_rule(network, names, {service.name, ANY, INTERNET}, port, protocol)

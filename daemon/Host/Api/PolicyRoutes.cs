@@ -49,6 +49,7 @@ internal static class PolicyRoutes
                 .. nodes.Where(one => one.Answer?.OverflowAtUnixMs > 0)
                     .Select(one => $"node {one.Node.Name} lacked room for more flows at " +
                         $"{DateTimeOffset.FromUnixTimeMilliseconds(one.Answer!.OverflowAtUnixMs):u}, so some are missing"),
-            ]);
+            ])
+        { HasAllNodes = Array.TrueForAll(nodes, one => one.Answer is not null) };
     }
 }

@@ -34,12 +34,17 @@ internal sealed record NetworkTables(string Netns, IPNetwork Subnet, IPAddress G
         {
             Sets = [AddressSet(Pending)],
             Elements = [.. pending.Select(address => NfElement.Of(Pending, address.GetAddressBytes()))],
-        }.With(NfChain.Base("prerouting", "nat", NfHook.PreRouting, NatPriority), Protocols.Select(protocol =>
-            ("forwarded by Docker before the redirect was installed", To(protocol).Load(SourceAt).Lookup(Pending, 0)
-                .MatchDestination(Subnet, inverted: true).DestinationType(NfCompare.NotEqual, Local)
-                .TranslateTo(Gateway, DnsPorts.Redirected))));
+        }
+            .With(NfChain.Base("exempt", "filter", NfHook.PreRouting, NfPriority.Raw), Protocols.Select(protocol =>
+                ("not egress, for a network policy", Caught(protocol)
+                    .Immediate(0, BitConverter.GetBytes(Overlay.PolicyConfig.ExemptMark)).MetaSet(NfMeta.Mark, 0))))
+            .With(NfChain.Base("prerouting", "nat", NfHook.PreRouting, NatPriority), Protocols.Select(protocol =>
+                ("forwarded by Docker before the redirect was installed", Caught(protocol).TranslateTo(Gateway, DnsPorts.Redirected))));
         if (!table.TryUpdate(kernel))
             table.Replace(kernel);
+
+        NfExpressions Caught(byte protocol) => To(protocol).Load(SourceAt).Lookup(Pending, 0).MatchDestination(Subnet, inverted: true)
+            .DestinationType(NfCompare.NotEqual, Local);
     }
 
     /// <summary>

@@ -50,7 +50,8 @@ internal sealed class PolicyPlanner
         ];
         var servers = _parties.Servers.Where(one => one.Key.Protocol != 0 || _parties.ContainerAt(one.Key.Address) is null)
             .Select(one => (one.Key.Address, (byte)one.Key.Protocol, (ushort)one.Key.Port, Inside(one.Value, isSource: false))).ToList();
-        var outside = Rules.StrictestEgress == PolicyMode.Open ? []
+        var external = _parties.Servers.Values.Select(server => server.Address).OfType<IPAddress>().Distinct().ToList();
+        var outside = Rules.StrictestEgress == PolicyMode.Open && external is [] ? []
             : _parties.Outside.Boundaries.Union(Rules.Ranges).Select(range => (range, Outside(range))).ToList();
         return new PolicyConfig
         {
@@ -62,6 +63,8 @@ internal sealed class PolicyPlanner
             Containers = containers,
             Servers = servers,
             Outside = outside,
+            ExternalAddresses = external,
+            External = Having(identity => identity.Party.Names.Contains(PolicyNames.External)),
             Vips = [.. _parties.Services.SelectMany(one => new[] { one.Service.Vip4, one.Service.Vip6 }).OfType<IPAddress>()],
             Permissions = Permissions().ToHashSet(),
             EnforcedIngress = Having(identity => identity.Ingress == PolicyMode.Enforce),

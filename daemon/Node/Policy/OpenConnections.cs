@@ -5,12 +5,34 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Daemon.Policy;
 
 /// <summary>
-/// The TCP connections that this node's containers have accepted from other containers. The kernel's tables see only their first packet,
-/// so they neither record those that are older than the policy, nor end those whose rule has gone.
+/// The TCP connections that are open on this node. The kernel's tables see only the first packet of those between containers, so they
+/// neither record those that are older than the policy, nor end those whose rule has gone. Of others they miss the idle ones.
 /// </summary>
 internal static class OpenConnections
 {
-    /// <summary>Ends the connections that the policy denies.</summary>
+    /// <summary>Those that the network's namespace routes, as far as they are recorded and still allowed.</summary>
+    /// <exception cref="KernelException">They cannot be read.</exception>
+    public static List<CheckedFlow> Routed(PolicyParties parties, NetworkNamespace netns)
+    {
+        static bool IsTransit(System.Net.IPAddress address) => Overlay.Overlay.TransitRanges.Any(range => range.Contains(address));
+        using var conntrack = Conntrack.Open(netns);
+        return
+        [
+            .. from flow in conntrack.List()
+               where flow is { Original.Protocol: PolicyPorts.Tcp, HasReply: true, IsLive: true }
+               let tuple = flow.Original
+               // Not published ports or DNS.
+               where !IsTransit(tuple.Destination) && !NodeResolver.AddressesIn(parties.Network).Contains(tuple.Destination)
+               let client = IsTransit(tuple.Source) ? PolicyParties.Host : parties.ContainerAt(tuple.Source)
+               let server = parties.At(tuple.Destination, PolicyPorts.Tcp, tuple.DestinationPort)
+               where client is not null && server is not null
+               let answer = parties.Check(client, server, PolicyPorts.Tcp, tuple.DestinationPort)
+               where answer.Verdict.Allowed && !(answer.Verdict.Mode == PolicyMode.Open && PolicyNames.IsOutside(server.Names))
+               select answer,
+        ];
+    }
+
+    /// <summary>Ends the connections between containers that the policy denies.</summary>
     /// <param name="failed">Told about a container whose connections cannot be read or ended.</param>
     /// <returns>All connections, also those that were ended.</returns>
     public static List<CheckedFlow> Sweep(PolicyParties parties, string nodeId, Action<Endpoint, KernelException> failed)

@@ -109,8 +109,10 @@ internal sealed partial class PolicyMonitor(string nodeId, FlowLog log, TimeProv
             using var kernel = NfTables.Open(netns);
             log.Add(networkId, PolicyRecord.Flows(kernel).Select(flow => Named(flow, parties.Outside, now)).OfType<RecordedFlow>(),
                 (now - PolicyRecord.SinceOverflow(kernel))?.ToUnixTimeMilliseconds() ?? 0);
-            if (sweeps)
-                ForgetDeniedReplies(kernel, parties);
+            if (!sweeps)
+                return;
+            ForgetDeniedReplies(kernel, parties);
+            log.Add(networkId, OpenConnections.Routed(parties, netns).Select(open => Recorded(open.Flow, isDenied: false, now)));
         }
         catch (KernelException e)
         {

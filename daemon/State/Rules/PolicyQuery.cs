@@ -19,15 +19,15 @@ internal static class PolicyQuery
         List<CheckedFlow> answers =
         [
             .. (from one in clients
-                from server in Servers(one.Parties, one.Client, name, ports)
-                select one.Parties.Check(one.Client, server, ports.Protocol, ports.First))
+                from answer in Answers(one.Parties, one.Client, name, ports)
+                select answer)
                 .DistinctBy(one => (one.Network, string.Join(',', one.Flow.From), string.Join(',', one.Flow.To), one.Verdict)),
         ];
         const string remedy = "list the names with 'overlaynet endpoint ls' and 'overlaynet service ls'";
         return answers.Count > 0 ? answers
             : clients.Count == 0 ? throw Refuse.NotFound("from", from, "no container, service or group has this name", remedy)
             : throw Refuse.NotFound("to", name, $"no container, service or group on a network of '{from}' has this name or address",
-                remedy);
+                name is PolicyNames.Internet or PolicyNames.Host ? "give an address, such as 198.51.100.1:443" : remedy);
     }
 
     private static IEnumerable<PolicyParty> Clients(PolicyParties parties, string name) =>
@@ -35,18 +35,18 @@ internal static class PolicyQuery
         : Containers(parties, name) is [_, ..] containers ? containers
         : ServicesNamed(parties, name).Select(service => new PolicyParty([PolicyNames.GroupFor(name)]));
 
-    private static IEnumerable<PolicyParty> Servers(PolicyParties parties, PolicyParty client, string name, PolicyPorts ports)
+    private static IEnumerable<CheckedFlow> Answers(PolicyParties parties, PolicyParty client, string name, PolicyPorts ports)
     {
         var isHost = client == PolicyParties.Host;
         if (Prefixes.ParseAddress(name) is { } address)
             return parties.At(address, ports.Protocol, ports.First) is { } party && !(isHost && PolicyNames.IsOutside(party.Names))
-                ? [party] : [];
+                ? [Check(party)] : [];
         // A container's own balancer chooses the backend before the policy is asked. The host's does so afterwards.
-        return ServicesNamed(parties, name).FirstOrDefault() is not { } service ? Containers(parties, name)
-            : isHost || service.All.Count == 0 ? [parties.VipOf(service)]
-            : service.All.Select(backend => new PolicyParty(
-                backend.Origin == BackendOrigin.Container
-                    ? parties.GroupsOf(backend.Endpoint) : [PolicyNames.GroupFor(service.Service.Name)]));
+        return ServicesNamed(parties, name).FirstOrDefault() is not { } service ? Containers(parties, name).Select(Check)
+            : isHost || service.All.Count == 0 ? [Check(parties.VipOf(service))]
+            : service.All.Select(backend => parties.Check(client, backend, service.Service, ports.Protocol, ports.First));
+
+        CheckedFlow Check(PolicyParty server) => parties.Check(client, server, ports.Protocol, ports.First);
     }
 
     private static IEnumerable<ServiceBackends> ServicesNamed(PolicyParties parties, string name) =>

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using OverlayNet.TestHarness;
 using OverlayNet.TestHarness.Balancing;
 using static OverlayNet.TestHarness.Balancing.PolicyCluster;
@@ -56,6 +57,32 @@ public sealed class AuditTests : IDisposable
     }
 
     [Fact]
+    public void Idle_connections_to_the_outside_and_from_a_host_are_in_the_preview()
+    {
+        using var outside = ServeOnHost(_lab.Cluster.Outside, "out", "5432");
+        Assert.All([_lab.Open(_web.Netns, "198.51.100.1:5432"), _lab.Open(_lab.One.Netns, Db)], pool => Assert.Equal(Answered, Try(pool)));
+
+        _lab.Do("policy mode --network app --ingress audit --egress audit");
+
+        var preview = _lab.Do("policy mode --network app --ingress enforce --egress enforce --dry-run");
+        Assert.All([" host +db:5432 ", " web +198.51.100.1:5432 "], flow => Assert.Matches(flow, preview));
+    }
+
+    [Fact]
+    public void A_preview_can_leave_old_flows_out_and_a_misspelt_group_is_pointed_out()
+    {
+        _lab.Do("policy mode --network app --ingress audit");
+        Assert.Equal(Answered, _lab.Try(_proxy.Netns, Db, udp: true));
+        string[] enforce = ["policy", "mode", "--network", "app", "--ingress", "enforce", "db", "dbb"];
+
+        var refusal = _lab.One.TryCli(enforce);
+
+        Assert.Equal(1, refusal.Code);
+        Assert.Equal(["dbb"], Regex.Matches(refusal.Error, "nothing is in the group '(.*?)'").Select(match => match.Groups[1].Value));
+        Wait.Until("the flow is old", () => _lab.One.TryCli([.. enforce, "--since", "2s"]).Code == 0);
+    }
+
+    [Fact]
     public void The_record_outlasts_a_reboot_and_says_what_it_lacks()
     {
         _lab.Do("policy mode --network app --ingress audit");
@@ -70,6 +97,7 @@ public sealed class AuditTests : IDisposable
 
         _lab.Two.PowerOff();
         Assert.Contains("node node2 does not answer", _lab.One.Cli("policy", "flows").Error, StringComparison.Ordinal);
+        Assert.Equal(1, _lab.One.TryCli("policy", "mode", "--network", "app", "--ingress", "enforce").Code);
         _lab.Two.Boot();
 
         Wait.Until("the node answers", () => _lab.One.Flows().Contains("proxy db 17 5432"));

@@ -147,6 +147,16 @@ public sealed class EnforcementTests : IDisposable
         Assert.Equal([Answered, Answered, Answered, Refused], From(jail, $"{near}:80", "192.0.2.2:80", $"{far6}:81", $"{near}:81"));
         Assert.Empty(new[] { "free db 6 5432", $"jail {far} 6 81", $"jail {far} 17 80" }.Except(_lab.Two.Flows("denied")));
 
+        // The backend's address is still an outside address, both for rules and for the egress mode.
+        _lab.Do($"policy allow --network app free {near}:6432");
+        _lab.Do("policy rm --network app --force jail db:5432");
+        Assert.Equal([Answered, Answered], From(free, "10.65.0.100:5432", $"{near}:6432"));
+        _lab.Do("policy mode --network app --ingress open db");
+        Assert.Equal([Refused, Refused], From(jail, "10.65.0.100:5432", $"{near}:6432"));
+        Assert.Equal((0, 1), (Check("free"), Check("jail")));
+
+        int Check(string client) => _lab.One.TryCli("policy", "check", client, "db:5432").Code;
+
         IEnumerable<string> From(Container client, params string[] targets) => targets.Select(to => _lab.Try(client.Netns, to));
     }
 

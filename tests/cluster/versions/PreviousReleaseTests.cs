@@ -184,8 +184,8 @@ public sealed class PreviousReleaseTests
         foreach (var programs in new[] { Releases.Programs(Releases.Of10d5ecc1), null })
         {
             lab.One.RestartWith(programs);
-            Wait.Until("it takes changes",
-                () => lab.One.TryCli("network", "update", "--label", $"old={programs is not null}", "app").Code == 0);
+            Wait.Until("it has rewritten the network", () => Commands.Run("curl", "-fsS", "--unix-socket", lab.One.Socket, "-X", "PATCH",
+                "http://localhost/v1/networks/app", "-d", $$$"""{"labels":{"old":"{{{programs is not null}}}"}}""").Code == 0);
             Assert.NotEqual(PolicyCluster.Answered, lab.Try(other.Netns, $"{db.Address}:80", timeoutMs: 2000));
         }
         Assert.Matches("enforce(?s:.*)web +db:80", lab.Do("policy ls"));

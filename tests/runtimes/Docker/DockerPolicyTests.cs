@@ -20,7 +20,7 @@ public sealed class DockerPolicyTests(DockerCluster cluster) : IClassFixture<Doc
         foreach (var name in new[] { "web", "other" })
             host.Run("run", "-d", "--name", name, "--network", "away", "--label", $"overlaynet.group={name}", "-p", "80", Images.Busybox,
                 "sleep", "1d");
-        Assert.Contains("web has a way in that the policy of network away does not cover",
+        Assert.Contains("web has a way in and out that the policy of network away does not cover",
             host.Node.TryCli("doctor", "--json", "--only", "containers").Output, StringComparison.Ordinal);
         cluster.Manager.Kill();
         try
@@ -42,7 +42,7 @@ public sealed class DockerPolicyTests(DockerCluster cluster) : IClassFixture<Doc
 
     private void FirstRequests(string network, int rounds)
     {
-        var db = Database(network);
+        Database(network);
         string[][] allowed =
         [
             ["--label", "overlaynet.group=a,web"], ["--label", "overlaynet.service=web"],
@@ -51,18 +51,19 @@ public sealed class DockerPolicyTests(DockerCluster cluster) : IClassFixture<Doc
         Assert.All(Enumerable.Range(0, rounds), round =>
         {
             CommandResult Run(string[] labels) =>
-                cluster.Hosts[round % 2].TryRun(["run", "--rm", "--network", network, .. labels, Images.Busybox, .. Connect(db)]);
+                cluster.Hosts[round % 2].TryRun(["run", "--rm", "--network", network, .. labels, Images.Busybox,
+                    .. Connect($"db-{network}")]);
             Run(allowed[round % allowed.Length]).Succeeded();
             Assert.Equal(1, Run(["--label", "overlaynet.group=other"]).Code);
         });
-        // Refused, and so known by its labels, although it has ended at once.
-        Assert.Contains("other db 6 80", TestHarness.Balancing.PolicyCluster.Flows(cluster.Manager, "denied"));
+        // Known by its labels, although it has ended at once. No first DNS query was taken for egress.
+        Assert.Equal(["other db 6 80"], TestHarness.Balancing.PolicyCluster.Flows(cluster.Manager, "denied"));
     }
 
     /// <returns>Its address.</returns>
     private string Database(string network)
     {
-        cluster.CreateNetwork(network, "--ingress", "enforce", "--allow", "web db:80", "--allow", "shop.job db:80");
+        cluster.CreateNetwork(network, "--ingress=enforce", "--egress=enforce", "--allow", "web db:80", "--allow", "shop.job db:80");
         cluster.Hosts[0].Run("run", "-d", "--name", $"db-{network}", "--network", network, "--label", "overlaynet.group=db", Images.Busybox,
             "httpd", "-f");
         var address = cluster.Hosts[0].Address($"db-{network}", network);

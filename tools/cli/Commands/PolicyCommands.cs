@@ -77,20 +77,23 @@ internal static class PolicyCommands
         reference.Required = true;
         var force = new Option<bool>("--force", "-f") { Description = "Make the change although it breaks recorded flows." };
         var dryRun = new Option<bool>("--dry-run") { Description = "Only show the recorded flows that the change would break." };
-        foreach (var option in (Option[])[reference, .. canBreak ? (Option[])[force, dryRun] : []])
+        var since = PolicyFlowCommands.SinceOption();
+        foreach (var option in (Option[])[reference, .. canBreak ? (Option[])[force, dryRun, since] : []])
             command.Options.Add(option);
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var (change, error) = (read(parsed), parsed.InvocationConfiguration.Error);
             var network = await api.CallAsync(NetworksApi.Show.For(parsed.GetValue(reference)!), cancellation);
             var after = PolicyPreview.Apply(network, change);
+            var added = PolicyRules.Of(PolicyPreview.Apply(network with { Policy = null }, change with { Remove = null }));
+            await PolicyPreview.WarnOfEmptyGroupsAsync(parsed, api, network,
+                added.All.SelectMany(rule => new[] { rule.From, rule.To }).Concat(added.GroupsWithModes), cancellation);
             if (canBreak && !await PolicyPreview.ConfirmAsync(shell, parsed, api, network, after, parsed.GetValue(force),
-                parsed.GetValue(dryRun), cancellation))
+                parsed.GetValue(dryRun), since.ValueIn(parsed), cancellation))
                 return;
             var body = await api.SendAsync(PolicyApi.Change.For(network.Id), change, cancellation);
-            if (!NetworkPolicy.AreSame(network.Policy, after)
-                && (await api.CallAsync(NetworksApi.Propagation.For(network.Id), cancellation)).Behind is [_, ..] behind)
-                await error.WriteLineAsync($"overlaynet: warning: not applied yet on {string.Join(", ", behind)}");
+            if (!NetworkPolicy.AreSame(network.Policy, after))
+                await PolicyPreview.AwaitNodesAsync(parsed, api, network, cancellation);
             if (change.Allow is not null && after?.Strictest() is null or PolicyMode.Open)
                 await error.WriteLineAsync("overlaynet: warning: rules have no effect while the mode is open; see 'overlaynet policy mode'");
             shell.WriteId(parsed, body, PolicyApi.Change.Response!, changed => changed.Name);
@@ -146,8 +149,10 @@ internal static class PolicyCommands
                 ("network", parsed.GetValue(reference)), ("from", parsed.GetValue(from)), ("to", parsed.GetValue(to))), cancellation);
             var (answers, output) = (ApiClient.Parse(body, PolicyApi.Check.Response!), parsed.InvocationConfiguration.Output);
             var table = new Table("NETWORK", "FROM", "TO", "VERDICT", "RULE");
+            // Replicas may differ in their further groups.
             foreach (var (network, flow, verdict) in answers)
-                table.Add([network, .. PolicyFlowCommands.Ends(flow), PolicyFlowCommands.Describe(verdict), Text.Or(verdict.Rule)]);
+                table.Add(network, answers.Count > 1 ? string.Join(',', flow.From) : flow.From[0], PolicyFlowCommands.Ends(flow)[1],
+                    PolicyFlowCommands.Describe(verdict), Text.Or(verdict.Rule));
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(output, body);
             else

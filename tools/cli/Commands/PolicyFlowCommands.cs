@@ -76,6 +76,14 @@ internal static class PolicyFlowCommands
     public static string Describe(PolicyVerdict verdict) =>
         verdict.Rule is not null ? "allowed" : verdict.Allowed ? $"no rule ({Text.Word(verdict.Mode)})" : "denied";
 
+    public static DurationOption SinceOption() =>
+        new("--since", new("1s", "90d"), "Consider only flows that were seen within this time. Default: all.");
+
+    public static NetworkFlows Within(NetworkFlows network, TimeSpan? since) =>
+        (DateTimeOffset.UtcNow - since)?.ToUnixTimeMilliseconds() is { } oldest
+            ? network with { Flows = [.. network.Flows.Where(flow => flow.LastSeenUnixMs >= oldest)] }
+            : network;
+
     public static void Warn(ParseResult parsed, NetworkFlows network)
     {
         foreach (var gap in network.Gaps)
@@ -112,18 +120,15 @@ internal static class PolicyFlowCommands
     {
         var reference = Objects.ReferenceOption("--network", "Only this network. Default: all that have a policy.", NetworksApi.List,
             shell);
-        var since = new DurationOption("--since", new("1s", "90d"), "Only flows that were seen within this time. Default: all.");
+        var since = SinceOption();
         command.Options.Add(reference);
         command.Options.Add(since);
         return async (parsed, api, cancellation) =>
         {
-            var oldest = (DateTimeOffset.UtcNow - since.ValueIn(parsed))?.ToUnixTimeMilliseconds() ?? 0;
             var networks = await api.CallAsync(PolicyApi.Flows.With(("network", parsed.GetValue(reference))), cancellation);
             networks.ForEach(network => Warn(parsed, network));
-            return networks.ConvertAll(network => network with
-            {
-                Flows = [.. network.Flows.Where(flow => flow.Denied == denied && flow.LastSeenUnixMs >= oldest)],
-            });
+            return networks.ConvertAll(network =>
+                Within(network with { Flows = [.. network.Flows.Where(flow => flow.Denied == denied)] }, since.ValueIn(parsed)));
         };
     }
 }

@@ -27,16 +27,43 @@ internal static class PolicyPreview
     /// <returns>Whether the change is to be made.</returns>
     /// <exception cref="CommandFailure">It would break flows, and is not forced.</exception>
     public static async Task<bool> ConfirmAsync(Shell shell, ParseResult parsed, ApiClient api, Network network, NetworkPolicy? after,
-        bool force, bool isDryRun, CancellationToken cancellation)
+        bool force, bool isDryRun, TimeSpan? since, CancellationToken cancellation)
     {
-        var broken = await BrokenAsync(parsed, api, network, after, cancellation);
+        var broken = PolicyFlowCommands.Within(await BrokenAsync(parsed, api, network, after, cancellation), since);
         if (isDryRun)
             PolicyFlowCommands.Write(shell, parsed, [broken]);
         else if (broken.Flows.Count > 0)
             PolicyFlowCommands.TableOf([broken]).Write(parsed.InvocationConfiguration.Error);
-        return broken.Flows.Count == 0 || force || isDryRun ? !isDryRun : throw new CommandFailure(ExitCodes.Failed,
-            $"this would refuse {Text.Count(broken.Flows.Count, "recorded flow")} of network {network.Name}, so nothing was changed",
-            "allow what is needed, as 'overlaynet policy suggest' proposes, or add --force");
+        if (force || isDryRun)
+            return !isDryRun;
+        if (broken.Flows.Count > 0)
+            throw new CommandFailure(ExitCodes.Failed,
+                $"this would refuse {Text.Count(broken.Flows.Count, "recorded flow")} of network {network.Name}, so nothing was changed",
+                "allow what is needed, as 'overlaynet policy suggest' proposes; or leave old flows out with --since; or add --force");
+        return broken.HasAllNodes ? true : throw new CommandFailure(ExitCodes.Failed,
+            "it is not known which flows this would refuse, so nothing was changed", "wait until every node answers, or add --force");
+    }
+
+    /// <summary>A name need not exist yet, but a misspelt one would silently have no effect.</summary>
+    public static async Task WarnOfEmptyGroupsAsync(ParseResult parsed, ApiClient api, Network network, IEnumerable<string> names,
+        CancellationToken cancellation)
+    {
+        var named = names.Select(name => name.Split('/')[0].ToLowerInvariant()).Where(PolicyNames.IsGroup).ToList();
+        if (named is [])
+            return;
+        var parties = PolicyParties.Of(await api.CallAsync(ClusterApi.Snapshot, cancellation), network);
+        foreach (var group in named.Except(parties.Containers.SelectMany(one => one.Party.Names))
+            .Except(parties.Services.Select(one => PolicyNames.GroupFor(one.Service.Name))))
+            await parsed.InvocationConfiguration.Error.WriteLineAsync(
+                $"overlaynet: warning: nothing is in the group '{group}' now; rules name services and groups, not host names");
+    }
+
+    /// <summary>Waits until the network's nodes have applied the registry, and warns about those that take too long.</summary>
+    public static async Task AwaitNodesAsync(ParseResult parsed, ApiClient api, Network network, CancellationToken cancellation)
+    {
+        if ((await api.CallAsync(NetworksApi.Propagation.For(network.Id), cancellation)).Behind is [_, ..] behind)
+            await parsed.InvocationConfiguration.Error.WriteLineAsync(
+                $"overlaynet: warning: not applied yet on {string.Join(", ", behind)}");
     }
 
     /// <summary>A file states what is wanted, so it is applied all the same.</summary>

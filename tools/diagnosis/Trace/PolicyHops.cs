@@ -21,11 +21,12 @@ internal static class PolicyHops
             ProbeProtocol.Udp => PolicyPorts.Udp,
             _ => PolicyPorts.Icmp,
         };
-        return destination.Backends.Where(backend => destination.Service is not null && backend.Origin == BackendOrigin.Container)
-            .Select(backend => new PolicyParty(parties.GroupsOf(backend.Endpoint)))
-            .DefaultIfEmpty(parties.At(probe.Destination, protocol, probe.Port)).OfType<PolicyParty>()
-            .Select(server => HopOf(parties.Check(new(parties.GroupsOf(from)), server, protocol, probe.Port)))
-            .Distinct().OrderBy(hop => !hop.Ok);
+        var client = new PolicyParty(parties.GroupsOf(from));
+        var answers = destination is { Service: { } service, Backends: [_, ..] }
+            ? destination.Backends.Select(backend => parties.Check(client, backend, service, protocol, probe.Port))
+            : parties.At(probe.Destination, protocol, probe.Port) is { } server ? [parties.Check(client, server, protocol, probe.Port)]
+            : [];
+        return answers.Select(HopOf).Distinct().OrderBy(hop => !hop.Ok);
     }
 
     private static TraceHop HopOf(CheckedFlow answer)
