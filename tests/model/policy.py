@@ -48,7 +48,9 @@ def vip_verdict(model, service, client, port, protocol):
         return _external_verdict(model, service, client, port, protocol)
     if allows(network, client, servers, port, protocol):
         return True
-    return None if client != HOST and any(allows(network, client, [server], port, protocol) for server in servers) else False
+    # A container's own balancer may choose the container itself, and then no packet leaves it.
+    may_pass = client != HOST and (service.name in client.services or any(allows(network, client, [s], port, protocol) for s in servers))
+    return None if may_pass else False
 
 
 def _external_verdict(model, service, client, port, protocol):

@@ -95,7 +95,7 @@ internal static class PolicyCommands
             if (!NetworkPolicy.AreSame(network.Policy, after))
                 await PolicyPreview.AwaitNodesAsync(parsed, api, network, cancellation);
             if (change.Allow is not null && after?.Strictest() is null or PolicyMode.Open)
-                await error.WriteLineAsync("overlaynet: warning: rules have no effect while the mode is open; see 'overlaynet policy mode'");
+                await error.WriteLineAsync("overlaynet: warning: rules have no effect in the mode open; see 'overlaynet policy mode'");
             shell.WriteId(parsed, body, PolicyApi.Change.Response!, changed => changed.Name);
         });
         return command;
