@@ -9,6 +9,8 @@ from .base import Check
 # Any address in a subnet of the test, or of an external backend.
 _ADDRESS = re.compile(r'\b(?:10\.77\.\d+\.\d+|fd00:77:[0-9a-f:]+|' + '|'.join(map(re.escape, EXTERNAL_BACKENDS)) + ')')
 _PUBLISHED_PORT = re.compile(r'\b(tcp|udp) \. (80\d\d)\b')
+# A policy's rules name ports that nobody publishes, and its record of flows expires by itself.
+_POLICY_ELEMENT = re.compile(r'0x\w{8} \. (?:\w+:\w+ \. |.* expires )')
 _REMOTE_FDB_ENTRY = re.compile(r'(\S+) dev vx0 (?:dst (\S+)|master br0 static)')
 # Each node's link for published ports. Other nodes know its MAC whether or not the node has built the network.
 _INGRESS_MAC_PREFIX = '0e:6f:'
@@ -56,7 +58,7 @@ class Leftovers(Check):
     def _stale_references(self, where, namespace, known):
         published = {(port.protocol, str(port.published)) for service in self.model.services.values() for port in service.published}
         for line in namespace.lines():
-            if line.startswith(('broadcast ', 'anycast ')):
+            if line.startswith(('broadcast ', 'anycast ')) or _POLICY_ELEMENT.search(line):
                 continue
             for stale in [*(set(_ADDRESS.findall(line)) - known), *map(' '.join, set(_PUBLISHED_PORT.findall(line)) - published)]:
                 yield f'{where}: {stale} is left in "{line}"'
