@@ -96,8 +96,8 @@ public sealed record NodeFlows(IReadOnlyList<RecordedFlow> Flows, long OverflowA
 /// <param name="Gaps">Why flows may be missing, with a sentence for each reason.</param>
 public sealed record NetworkFlows(string Network, IReadOnlyList<RecordedFlow> Flows, IReadOnlyList<string> Gaps)
 {
-    /// <summary>False: a node has not answered.</summary>
-    public bool HasAllNodes { get; init; } = true;
+    /// <summary>A node has not answered.</summary>
+    public bool LacksNodes { get; init; }
 }
 
 /// <summary>What a policy says about a flow.</summary>

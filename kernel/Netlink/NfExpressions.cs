@@ -276,7 +276,7 @@ public sealed class NfExpressions
         return End(ref w);
     }
 
-    /// <summary>Loads octets of an IPv6 extension header; goes on only when the packet has one of this type.</summary>
+    /// <summary>Loads bytes of an IPv6 extension header. The rule matches only if the packet has one of this type.</summary>
     public NfExpressions ExtensionHeader(byte type, int offset, int length, int register)
     {
         var w = Begin("exthdr", stackalloc byte[96]);

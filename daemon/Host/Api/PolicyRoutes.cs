@@ -30,8 +30,9 @@ internal static class PolicyRoutes
         var networks = call.Query("network") is { } reference ? [Resolve.Network(snapshot, reference)]
             : snapshot.Networks.Values.Where(network => network.Policy is not null).OrderBy(network => network.Name, StringComparer.Ordinal)
                 .ToList();
-        // Every node, because one that no longer has the network keeps what it recorded there.
-        return [.. await Task.WhenAll(networks.Select(async network => Merge(network, await AllNodes.AskAsync(daemon, snapshot.DataNodes,
+        // Also those that no longer have the network, which keep what they recorded there.
+        var nodes = snapshot.DataNodes.Where(node => node.Features.Contains(NetworkPolicy.Feature)).ToList();
+        return [.. await Task.WhenAll(networks.Select(async network => Merge(network, await AllNodes.AskAsync(daemon, nodes,
             NodeToNodeApi.Flows.For(network.Id), () => daemon.Services.Policy.Read(network.Id), Timeout, call.Aborted))))];
     }
 
@@ -50,6 +51,6 @@ internal static class PolicyRoutes
                     .Select(one => $"node {one.Node.Name} lacked room for more flows at " +
                         $"{DateTimeOffset.FromUnixTimeMilliseconds(one.Answer!.OverflowAtUnixMs):u}, so some are missing"),
             ])
-        { HasAllNodes = Array.TrueForAll(nodes, one => one.Answer is not null) };
+        { LacksNodes = Array.Exists(nodes, one => one.Answer is null) };
     }
 }

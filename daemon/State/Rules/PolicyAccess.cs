@@ -18,7 +18,7 @@ internal static class PolicyAccess
     public static Network Change(Snapshot snapshot, Network network, Func<NetworkPolicy?> change)
     {
         var after = network with { Policy = Checked(change) };
-        // A way back stays open whatever the nodes can do.
+        // Loosening it is allowed whatever the nodes can do.
         if (after.Policy is not null && (network.Policy is null || after.Policy.Strictest() > network.Policy.Strictest()))
         {
             // A node without a version has only just joined, and is excluded until it has reported its features.

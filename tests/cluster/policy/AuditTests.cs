@@ -105,7 +105,7 @@ public sealed class AuditTests : IDisposable
     }
 
     [Fact]
-    public void Check_and_trace_name_a_denial_and_doctor_reports_only_another_way_in()
+    public void Check_and_trace_name_a_denial_and_doctor_reports_only_another_link()
     {
         _lab.Do("policy allow --network app web db:5432");
         _lab.Do("policy mode --network app --ingress enforce");
@@ -121,7 +121,7 @@ public sealed class AuditTests : IDisposable
 
         _lab.Do("network create side");
         _db.Attach("side");
-        Assert.Contains("db1 has a way in that the policy of network app does not cover: network side",
+        Assert.Contains("the policy of network app does not cover the ingress of db1 through network side",
             _lab.Two.Cli("doctor", "--json", "--only", "containers").Output, StringComparison.Ordinal);
     }
 

@@ -20,7 +20,7 @@ public sealed class DockerPolicyTests(DockerCluster cluster) : IClassFixture<Doc
         foreach (var name in new[] { "web", "other" })
             host.Run("run", "-d", "--name", name, "--network", "away", "--label", $"overlaynet.group={name}", "-p", "80", Images.Busybox,
                 "sleep", "1d");
-        Assert.Contains("web has a way in and out that the policy of network away does not cover",
+        Assert.Contains("does not cover the ingress and egress of web through its interface",
             host.Node.TryCli("doctor", "--json", "--only", "containers").Output, StringComparison.Ordinal);
         cluster.Manager.Kill();
         try

@@ -23,7 +23,7 @@ internal sealed class TypedExample : IDisposable
     public string Folder { get; }
 
     /// <summary>Types every command under a heading of the page.</summary>
-    /// <param name="sequel">Another page that goes on with the same example.</param>
+    /// <param name="sequel">Another page that continues the same example.</param>
     public void Type(string heading, string? sequel = null)
     {
         var name = sequel ?? _page;

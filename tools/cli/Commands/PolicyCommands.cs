@@ -28,7 +28,8 @@ internal static class PolicyCommands
     private static CliCommand Remove(Shell shell)
     {
         var command = new CliCommand("rm", "Remove rules. Where the policy is enforced, their connections end.",
-            "policy rm --network app web db:5432") { Aliases = { "remove" } };
+            "policy rm --network app web db:5432")
+        { Aliases = { "remove" } };
         var rules = RuleArguments(command);
         return Changing(shell, command, canBreak: true, parsed => new() { Remove = rules(parsed) });
     }
@@ -44,16 +45,12 @@ internal static class PolicyCommands
         var command = new CliCommand("mode", "Set what happens to connections that no rule allows.",
             "policy mode --network app --ingress audit --egress audit", "policy mode --network app --ingress enforce db")
         { ingress, egress, groups };
-        command.Validators.Add(result =>
-        {
-            if (result.GetResult(ingress) is null && result.GetResult(egress) is null)
-                result.AddError(Inputs.Complaint("no mode to set is given", "give --ingress or --egress"));
-        });
         List<string>? Entries(ParseResult parsed, Option<string?> mode) => parsed.GetValue(mode)?.ToLowerInvariant() is not { } word ? null
             : parsed.GetValue(groups) is [_, ..] named ? [.. named.Select(group => $"{group}={word}")]
             : [word];
-        return Changing(shell, command, canBreak: true, parsed =>
-            new() { Ingress = Entries(parsed, ingress), Egress = Entries(parsed, egress) });
+        return Changing(shell, command, canBreak: true, parsed => (parsed.GetValue(ingress) ?? parsed.GetValue(egress)) is null
+            ? throw new CommandFailure(ExitCodes.BadInput, "no mode to set is given", "give --ingress or --egress")
+            : new() { Ingress = Entries(parsed, ingress), Egress = Entries(parsed, egress) });
     }
 
     private static Func<ParseResult, List<string>> RuleArguments(Command command)

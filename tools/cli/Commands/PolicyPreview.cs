@@ -40,7 +40,7 @@ internal static class PolicyPreview
             throw new CommandFailure(ExitCodes.Failed,
                 $"this would refuse {Text.Count(broken.Flows.Count, "recorded flow")} of network {network.Name}, so nothing was changed",
                 "allow what is needed, as 'overlaynet policy suggest' proposes; or leave old flows out with --since; or add --force");
-        return broken.HasAllNodes ? true : throw new CommandFailure(ExitCodes.Failed,
+        return !broken.LacksNodes ? true : throw new CommandFailure(ExitCodes.Failed,
             "it is not known which flows this would refuse, so nothing was changed", "wait until every node answers, or add --force");
     }
 

@@ -47,16 +47,16 @@ internal static class PolicyChecks
             var other = overlays[$"{link.Mac}"].FirstOrDefault();
             var network = snapshot.Networks.FirstOrDefault(one => one.Id == other?.NetworkId);
             var there = network is null ? default : Enforced(PolicyParties.Of(snapshot, network), other!);
-            var ways = (own.Ingress && !there.Ingress, own.Egress && !there.Egress && network?.Internal != true) switch
+            var directions = (own.Ingress && !there.Ingress, own.Egress && !there.Egress && network?.Internal != true) switch
             {
-                (true, true) => "in and out",
-                (true, false) => "in",
-                (false, true) => "out",
+                (true, true) => "ingress and egress",
+                (true, false) => "ingress",
+                (false, true) => "egress",
                 _ => null,
             };
-            if (ways is not null && IsToOtherNamespace(link))
+            if (directions is not null && IsToOtherNamespace(link))
                 yield return DoctorChecks.PolicyBypass.Diagnose(endpoint.Name,
-                    $"{endpoint.Name} has a way {ways} that the policy of network {parties.Network.Name} does not cover: " +
+                    $"the policy of network {parties.Network.Name} does not cover the {directions} of {endpoint.Name} through " +
                         (network is null ? $"its interface {link.Name}, such as Docker's bridge or -p adds" : $"network {network.Name}"),
                     null, network is null ? "disconnect it from that network, and publish its ports with a service"
                         : $"enforce a policy on network {network.Name} too, or disconnect it from there");
