@@ -20,7 +20,8 @@ SHORT_TIMEOUTS = 'manager:\n  unmanagedAfter: 8s\n  deadAfter: 10s\n'
 
 
 class Cluster:
-    def __init__(self, programs, prefix, profiles):
+    def __init__(self, programs, prefix, profiles, settle=0):
+        self._reconnect_timeout = max(RECONNECT_TIMEOUT, settle)
         self.prefix = f'{prefix}{os.getpid()}-'
         self.profiles = profiles
         self.traffic = Traffic(self.prefix)
@@ -104,7 +105,7 @@ class Cluster:
     def start_daemon(self, node):
         """Returns when every running daemon has reached the manager, since changes are refused until then."""
         self.launch_daemon(node)
-        deadline = time.monotonic() + RECONNECT_TIMEOUT
+        deadline = time.monotonic() + self._reconnect_timeout
         for running in sorted(self._running):
             while not self.status(running).get('managersReachable'):
                 if time.monotonic() > deadline:
@@ -149,7 +150,7 @@ class Cluster:
         result = run(*nft, '-f', file)
         if result.returncode:
             raise Violation('saved-rules', result.stderr.splitlines())
-        deadline = time.monotonic() + RECONNECT_TIMEOUT
+        deadline = time.monotonic() + self._reconnect_timeout
         while any(finding['check'].startswith('desired-state') for finding in self._own_findings(node)):
             if time.monotonic() > deadline:
                 raise Violation('saved-rules', [f'node{node} does not repair its rules after a reload'])

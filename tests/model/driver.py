@@ -39,7 +39,7 @@ class Result:
 def run_steps(settings, steps, on_step=None):
     """Stops at the first violation. `on_step(number, step)` is called before each step. Raises HarnessError."""
     model = Model(settings.lifecycle or 1)
-    cluster = Cluster(settings.programs, settings.prefix, settings.profiles)
+    cluster = Cluster(settings.programs, settings.prefix, settings.profiles, settings.settle_timeout)
     result = Result(repairs=cluster.repairs)
     checks = {name: create(cluster, model) for name, create in CHECKS.items() if name in settings.checks}
     try:
