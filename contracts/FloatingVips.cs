@@ -180,6 +180,10 @@ public sealed record FloatingVip
     /// them.</summary>
     public string? ServiceId { get; init; }
     public IReadOnlyList<FloatingVipPort> Ports { get; set; } = [];
+
+    /// <summary>Containers' traffic that leaves from its address; null: none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<EgressRule>? Egress { get; init; }
     public IReadOnlyDictionary<string, string> Labels { get; set; } = NoLabels.Instance;
     public long CreatedAtUnixMs { get; init; }
 
@@ -273,6 +277,7 @@ public abstract record VipSpec
     public string? Service { get; set; }
     public string? Network { get; set; }
     public List<string>? Ports { get; set; }
+    public List<string>? Egress { get; set; }
     public List<string>? Routes { get; set; }
     public List<string>? Rules { get; set; }
     public int? AdvertMs { get; set; }

@@ -83,6 +83,7 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(RegistrationChanges))]
 [JsonSerializable(typeof(List<CatalogTokenInfo>))]
 [JsonSerializable(typeof(CatalogTokenCreateRequest))]
+[JsonSerializable(typeof(EgressChange))]
 [JsonSerializable(typeof(PolicyChange))]
 [JsonSerializable(typeof(NodeFlows))]
 [JsonSerializable(typeof(List<NetworkFlows>))]

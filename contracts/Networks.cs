@@ -59,6 +59,10 @@ public sealed record Network
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Superseded { get; init; }
 
+    /// <summary>UDP multicast and broadcast reach the containers on all nodes.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Multicast { get; init; }
+
     /// <summary>Null: it has no rules, and every mode is open.</summary>
     public NetworkPolicy? Policy { get; init; }
 
@@ -79,6 +83,7 @@ public sealed record Network
 public abstract record NetworkSpec
 {
     public bool? Encrypted { get; set; }
+    public bool? Multicast { get; set; }
     public Dictionary<string, string>? Labels { get; set; }
 
     /// <summary>Each of these three replaces its list in the <see cref="NetworkPolicy"/>.</summary>

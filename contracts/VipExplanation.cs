@@ -83,5 +83,8 @@ public sealed record VipExplanation
 
     /// <summary>No node holds the floating VIP, and this is not a failover in progress.</summary>
     public bool Unheld { get; init; }
+
+    /// <summary>It has egress rules.</summary>
+    public bool HasEgress { get; init; }
     public long Revision { get; init; }
 }

@@ -26,15 +26,19 @@ public static class NetworkPrefix
     public static IPNetwork Only(IPAddress address) => new(address, address.GetAddressBytes().Length * 8);
 
     /// <summary>The fewest prefixes that cover a network except for some addresses.</summary>
-    public static IEnumerable<IPNetwork> Without(IPNetwork network, IReadOnlyList<IPAddress> addresses)
+    public static IEnumerable<IPNetwork> Without(IPNetwork network, IReadOnlyList<IPAddress> addresses) =>
+        Subtract(network, [.. addresses.Select(Only)]);
+
+    /// <summary>The same except for other prefixes.</summary>
+    public static IEnumerable<IPNetwork> Subtract(IPNetwork network, IReadOnlyList<IPNetwork> holes)
     {
-        if (!addresses.Any(network.Contains))
-            return [network];
         var (upper, length) = (network.BaseAddress.GetAddressBytes(), network.PrefixLength);
-        if (length == upper.Length * 8)
+        if (holes.Any(hole => hole.PrefixLength <= length && hole.Contains(network.BaseAddress)))
             return [];
+        if (!holes.Any(hole => network.Contains(hole.BaseAddress)))
+            return [network];
         upper[length / 8] |= (byte)(0x80 >> length % 8);
-        return new[] { network.BaseAddress, new IPAddress(upper) }.SelectMany(half => Without(new IPNetwork(half, length + 1), addresses));
+        return new[] { network.BaseAddress, new IPAddress(upper) }.SelectMany(half => Subtract(new IPNetwork(half, length + 1), holes));
     }
 
     /// <summary>

@@ -79,6 +79,9 @@ internal static class BridgedPolicy
             .. Identify(NfMeta.Priority, DestinationMac, Family),
             Rule("multicast and broadcast", e => e.Payload(NfPayloadBase.LinkLayer, DestinationMac, 1, 0).Bitwise(0, 0, [1], [0])
                 .Compare(NfCompare.Equal, 0, [1]).Assign(NfMeta.Priority, PolicyConfig.Multicast)),
+            Rule("multicast from a link-local address", e => Family(e.Is(NfMeta.Priority, PolicyConfig.Multicast), ipv6: true)
+                .LoadMac(SourceMac, 0).LoadAddress(ipv6: true, isDestination: false, 2)
+                .Bitwise(2, 2, [0xff, 0xc0, .. new byte[14]], new byte[16]).Map(Of(Containers, ipv6: true), 0, 0).MetaSet(NfMeta.Mark, 0)),
             Rule("", e => e.Goto(Judge)),
         ]);
 
@@ -86,6 +89,8 @@ internal static class BridgedPolicy
     [
         .. PolicyChains.Elements(policy),
         .. policy.Containers.Where(container => container.IsLocal).Select(container => NfElement.Of(Local, Mac(container.Mac))),
+        .. policy.Containers.Select(container =>
+            NfElement.Of(Of(Containers, ipv6: true), [.. Key(container.Mac), 0xfe, 0x80, .. new byte[14]], Number(container.Identity))),
         .. policy.Vips.Select(vip => Address(Vips, vip)),
     ];
 

@@ -49,6 +49,8 @@ internal sealed class ExpectedEntries
         // Of a link to another cluster: the periodic comparison looks after those.
         if (entry.Flags.HasFlag(NeighbourFlags.Self) && entry.Interface != vxlan)
             return true;
+        if (entry.Flags.HasFlag(NeighbourFlags.Self) && entry.Mac == default)
+            return removed != (Network.FloodedVteps?.Contains(entry.Vtep) == true);
         if (removed)
             return !_local.Contains(entry.Mac) && !_vteps.ContainsKey(entry.Mac);
         if (entry.Flags.HasFlag(NeighbourFlags.Self))

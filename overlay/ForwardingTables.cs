@@ -6,8 +6,8 @@ namespace OverlayNet.Overlay;
 
 /// <summary>
 /// The static tables of one network: the bridge's FDB, the VXLAN device's FDB and the bridge's neighbours, from
-/// which ARP and ND for what lies behind the VXLAN port are answered. Nothing is learnt and nothing is flooded to the
-/// underlay, so these tables are all that can send a packet there.
+/// which ARP and ND for what lies behind the VXLAN port are answered. Nothing is learnt, so
+/// these tables are all that can send a packet there.
 /// </summary>
 internal sealed class ForwardingTables
 {
@@ -17,6 +17,7 @@ internal sealed class ForwardingTables
     private readonly Dictionary<MacAddress, IPAddress> _vteps = [];
     private readonly Dictionary<IPAddress, MacAddress> _neighbours = [];
     private readonly HashSet<int> _leaving = [];
+    private readonly HashSet<IPAddress> _flooded = [];
 
     /// <param name="bridge">Index of the bridge.</param>
     /// <param name="vxlan">Index of the VXLAN device.</param>
@@ -52,6 +53,9 @@ internal sealed class ForwardingTables
         _neighbours[extra.Address] = extra.Mac;
     }
 
+    /// <summary>The VTEPs of the all-zero MAC, which each get a copy of a frame that has no entry.</summary>
+    internal void Flood(IEnumerable<IPAddress> vteps) => _flooded.UnionWith(vteps);
+
     /// <summary>What to send so that the kernel's tables become these: first what is new, then what goes.</summary>
     /// <param name="fdb">All FDB entries of the namespace.</param>
     /// <param name="table">All neighbours of the bridge.</param>
@@ -61,10 +65,13 @@ internal sealed class ForwardingTables
         var bridged = new HashSet<MacAddress>();
         var tunnelled = new HashSet<MacAddress>();
         var known = new HashSet<IPAddress>();
+        var unflooded = _flooded.ToHashSet();
         foreach (var entry in fdb)
         {
             if (entry.Flags.HasFlag(NeighbourFlags.Self) && entry.Interface == _vxlan)
             {
+                if (entry is { Vtep: { } flooded, Vni: null, Port: null } && entry.Mac == default && unflooded.Remove(flooded))
+                    continue;
                 if (_vteps.TryGetValue(entry.Mac, out var vtep) && vtep.Equals(entry.Vtep) && entry.Vni is null && entry.Port is null)
                     tunnelled.Add(entry.Mac);
                 else if (!_vteps.ContainsKey(entry.Mac))
@@ -110,6 +117,8 @@ internal sealed class ForwardingTables
             if (!known.Contains(address))
                 add.Add(RouteNeighbours.Replacing(new Neighbour(_bridge, address, mac)));
         }
+        add.AddRange(unflooded.Select(vtep =>
+            RouteFdb.Appending(new FdbEntry { Interface = _vxlan, Mac = default, Vtep = vtep, Flags = NeighbourFlags.Self })));
         return [.. add, .. remove];
     }
 }

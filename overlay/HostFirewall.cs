@@ -63,7 +63,8 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         if (!active)
             report.Remove(Scope, nft, HostTable.Name(own));
         // Without the table, forwarding would be on for everybody.
-        else if (ApplyTable(report, nft, replies.AddTo(new HostTable(config, links, forwarding, dockerBridges).Build())))
+        else if (ApplyTable(report, nft,
+            FixedEgress.AddToHost(replies.AddTo(new HostTable(config, links, forwarding, dockerBridges).Build()), config, replies.MarkOf)))
             Write(report, forwarding.Enable);
         RemoveStaleTables(report, nft, owner => owner != own && !IsPresent(owner, links));
         var transit = TransitReconciler.OutsidePrefix + own;

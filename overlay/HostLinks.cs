@@ -50,7 +50,7 @@ internal sealed partial class HostLinks(IReadOnlyList<Link> links, IReadOnlyList
     private static string? OwnerOf(Link link) =>
         link.Kind == "veth" && TransitName().Match(link.Name) is { Success: true } name ? name.Groups[1].Value : null;
 
-    [GeneratedRegex("^" + TransitReconciler.OutsidePrefix + "([0-9a-z]{6})[0-9a-f]{6}$")]
+    [GeneratedRegex("^" + TransitReconciler.OutsidePrefix + "([0-9a-z]{6})[0-9a-f]{6}x?$")]
     private static partial Regex TransitName();
 
     [GeneratedRegex("^(docker[0-9]+|docker_gwbridge|br-[0-9a-f]{12}|(cni-)?podman[0-9]+)$")]

@@ -36,7 +36,7 @@ internal sealed class NetworkChange
 
     internal bool IsEmpty => _arrived.Count + _come.Count + _gone.Count + _left.Count + _vipsAdded.Count + _vipsRemoved.Count == 0;
 
-    /// <summary>Whether nothing but endpoints, service VIPs, links to other clusters and the policy differs.</summary>
+    /// <summary>Whether nothing but endpoints, service VIPs, links to other clusters, the policy and egress rules differs.</summary>
     internal static bool IsOfEndpoints(OverlayNetwork before, OverlayNetwork after) =>
         ReferenceEquals(before, after)
         || before with
@@ -46,6 +46,7 @@ internal sealed class NetworkChange
             ExtraNeighbours = after.ExtraNeighbours,
             PeerLinks = after.PeerLinks,
             Policy = after.Policy,
+            Egress = after.Egress,
         } == after;
 
     /// <summary>Null when more differs: then the network has to be compared as a whole.</summary>

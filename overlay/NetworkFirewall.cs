@@ -28,6 +28,8 @@ internal static class NetworkFirewall
                     ? new[] { Rule("an internal network only replies", e => e.MatchOutputInterface(Uplink).NotEstablished().Drop()) }
                     : [],
                 Rule("would leave with a container's address", e => e.MatchOutputInterface(Uplink).IsInvalid().Counter().Drop()),
+                Rule("handed over for a fixed egress address that this node does not know",
+                    e => e.MatchInputInterface(NetworkReconciler.IngressName).MatchOutputInterface(Uplink).IsReply(false).Counter().Drop()),
                 // Replies to the host's own connections still go there.
                 Rule("transit addresses are not for containers", e => e.To(TransitAddresses.Range4).NotEstablished().Drop()),
                 Rule("transit addresses are not for containers", e => e.To(TransitAddresses.Range6).NotEstablished().Drop()),

@@ -26,7 +26,7 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
         Hairpin = false,
     };
 
-    // Nothing is ever flooded to the underlay; ARP and ND for what lies there are answered on this node.
+    // Only a multicast network floods to the underlay. ARP and ND for what lies there are answered on this node.
     private static readonly BridgePortOptions TunnelPort = new()
     {
         Learning = false,
@@ -61,8 +61,10 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
         if (!OwnedNamespace.Claim(report, socket, network.Netns, _mark))
             return;
         RepairSysctls(NamespaceSysctls.Network);
-        if (!linksOnly && !PolicyFilter.Apply(report, network, use => nft.Use(netns, use)))
+        if (!linksOnly && !(PolicyFilter.Apply(report, network, UseNft) && FixedEgress.ApplyTable(report, network, UseNft)))
             return;
+        if (!linksOnly)
+            report.Try(network.Name, "limit multicast", () => UseNft(kernel => Multicast.Apply(report, network, kernel)));
         if (Ensure(socket, links, BridgeName, WantedBridge(), () => links.Add(NewBridge()), "bridge") is not { } bridge
             || !RemoveOtherVxlan(links)
             || Ensure(socket, links, VxlanName, WantedTunnel(bridge.Index), () => AddVxlan(), "vxlan") is not { } vxlan)
@@ -85,11 +87,15 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
         if (!linksOnly)
             report.Try(network.Name, "set the packet filter", () => NetworkFirewall.Apply(report, config, network, netns));
         new EndpointReconciler(report, config, network, _mark, _mtu, socket, FilterPort).Run(bridge, tables, linksOnly);
-        var transit = new TransitReconciler(report, config, network, _mark, host, netns, _mtu).Run(socket, links);
+        var transits = new TransitReconciler(report, config, network, _mark, host, netns, _mtu);
+        var (transit, exit) = (transits.Run(socket, links), transits.RunExit(socket, links));
         string?[] addressed =
-            [BridgeName, nodeLink?.Name, ingress?.Name, vipLink?.Name, transit is null ? null : TransitReconciler.InsideName];
+        [
+            BridgeName, nodeLink?.Name, ingress?.Name, vipLink?.Name, transit is null ? null : TransitReconciler.InsideName,
+            exit is null ? null : TransitReconciler.ExitName,
+        ];
         RepairSysctls(addressed.OfType<string>().SelectMany(NamespaceSysctls.AddressedLink));
-        EnsureAddresses(socket, bridge, nodeLink, ingress, transit);
+        EnsureAddresses(socket, bridge, nodeLink, ingress, transit, exit);
         if (linksOnly)
             return;
         EnsureTables(socket, bridge.Index, tables);
@@ -116,6 +122,17 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
         return true;
     }
 
+    /// <summary>Follows a change of the holders or senders, in a network that is in place.</summary>
+    /// <returns>False: the network has to be compared entirely.</returns>
+    internal bool ChangeEgress()
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
+        FixedEgress.ApplyRoutes(report, network, socket, new RouteRoutes(socket).Dump(), new RouteRules(socket).Dump());
+        return FixedEgress.ApplyTable(report, network, UseNft);
+    }
+
+    private void UseNft(Action<NfTables> use) => nft.Use(netns, use);
+
     private void FilterPort(LocalEndpoint endpoint)
     {
         if (config.FiltersAddresses && !report.DryRun)
@@ -126,7 +143,13 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
 
     private LinkChange WantedBridge() => new() { Mac = network.GatewayMac, Mtu = _mtu, Up = true, Bridge = Bridge };
 
-    private LinkChange WantedTunnel(int bridge) => new() { Master = bridge, Mtu = _mtu, Up = true, Port = TunnelPort };
+    private LinkChange WantedTunnel(int bridge) => new()
+    {
+        Master = bridge,
+        Mtu = _mtu,
+        Up = true,
+        Port = network.FloodedVteps is null ? TunnelPort : TunnelPort with { MulticastFlood = true, BroadcastFlood = true },
+    };
 
     /// <summary>A device whose settings cannot be changed in place goes.</summary>
     /// <returns>False when it is still there.</returns>
@@ -215,7 +238,7 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
             report.Repair(network.Name, $"set {name} = {value}", () => netns.SetSysctl(name, value));
     }
 
-    private void EnsureAddresses(NetlinkSocket socket, Link bridge, Link? nodeLink, Link? ingress, Transit? transit)
+    private void EnsureAddresses(NetlinkSocket socket, Link bridge, Link? nodeLink, Link? ingress, Transit? transit, Transit? exit)
     {
         var addresses = new LinkAddresses();
         var routes = new List<Route>();
@@ -252,16 +275,16 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
                 routes.Add(new Route { Destination = all, Interface = ingress.Index, Source = own });
             }
         }
-        if (transit is not null)
+        foreach (var link in new[] { transit, exit }.OfType<Transit>())
         {
-            ours.Add(transit.Interface);
-            foreach (var (inside, outside) in transit.Pairs)
-            {
-                addresses.Want(transit.Interface, inside, OnlyHost(inside) - 1);
-                routes.AddRange(network.Bypassed.Where(address => address.AddressFamily == inside.AddressFamily).Select(Only)
-                    .Append(Default(inside))
-                    .Select(to => new Route { Destination = to, Gateway = outside, Interface = transit.Interface }));
-            }
+            ours.Add(link.Interface);
+            foreach (var (inside, _) in link.Pairs)
+                addresses.Want(link.Interface, inside, OnlyHost(inside) - 1);
+        }
+        foreach (var (inside, outside) in transit?.Pairs ?? [])
+        {
+            routes.AddRange(network.Bypassed.Where(address => address.AddressFamily == inside.AddressFamily).Select(Only)
+                .Append(Default(inside)).Select(to => new Route { Destination = to, Gateway = outside, Interface = transit!.Interface }));
         }
         report.Send(network.Name, socket, addresses.Difference(new RouteAddresses(socket).Dump(), ours));
         var present = new RouteRoutes(socket).Dump();
@@ -274,6 +297,7 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
             .. IngressRoutes.Difference(network, ingress.Index, present, rules),
             .. ReturnPath.Difference(network.Ingress!, ingress.Index, present, rules, new RouteNeighbours(socket).Dump(ingress.Index)),
         ]);
+        FixedEgress.ApplyRoutes(report, network, socket, present, rules);
     }
 
     private void EnsureTables(NetlinkSocket socket, int bridge, ForwardingTables tables)
@@ -282,6 +306,7 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
             tables.Remote(remote);
         foreach (var extra in network.ExtraNeighbours)
             tables.Extra(extra);
+        tables.Flood(network.FloodedVteps ?? []);
         report.Send(network.Name, socket, tables.Difference(new RouteFdb(socket).Dump(), new RouteNeighbours(socket).Dump(bridge)));
     }
 

@@ -188,6 +188,9 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
             if (was.Policy != network.Policy
                 && !NftOf(network).Use(netns, kernel => PolicyFilter.TryChange(was.Policy, network.Policy, kernel)))
                 return false;
+            if (was.Egress != network.Egress
+                && !new NetworkReconciler(report, config, network, host, netns, _tunnelNetns, NftOf(network)).ChangeEgress())
+                return false;
             if (config.FiltersAddresses && !change.IsEmpty
                 && !NftOf(network).Use(netns, kernel => AddressFilter.TryChange(config, network, change, kernel)))
                 return false;

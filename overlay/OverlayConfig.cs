@@ -134,6 +134,15 @@ public sealed record OverlayNetwork
     /// <summary>Null: every connection is allowed, and none is recorded.</summary>
     public PolicyConfig? Policy { get; init; }
 
+    /// <summary>Null: all egress leaves from the node's own address.</summary>
+    public EgressConfig? Egress { get; init; }
+
+    /// <summary>The floating VIPs among those of <see cref="Egress"/> that this node may hold.</summary>
+    public IReadOnlyList<EgressExit> Exits { get; init; } = [];
+
+    /// <summary>The other nodes that get a copy of each multicast and broadcast datagram; null: these stay on their node.</summary>
+    public IReadOnlyList<IPAddress>? FloodedVteps { get; init; }
+
     /// <summary>Containers and nodes' own endpoints on other nodes.</summary>
     public IReadOnlyList<RemoteEndpoint> Remotes { get; init; } = [];
 

@@ -198,7 +198,9 @@ public sealed class OverlayMonitor : IDisposable
         }
         if (name is null)
             Raise(new OverlayChanged(null));
-        else if (_config is { } config && config.Networks.FirstOrDefault(n => TransitReconciler.OutsideName(config, n) == name) is { } own)
+        else if (_config is { } config
+            && config.Networks.FirstOrDefault(one => name.StartsWith(TransitReconciler.OutsideName(config, one), StringComparison.Ordinal))
+                is { } own)
             Raise(new OverlayChanged(own.Name, LinksOnly: true));
     }
 

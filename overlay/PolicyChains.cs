@@ -18,18 +18,19 @@ internal static class PolicyChains
     public const string Judge = "judge", Permit = "permit", Pass = "pass", Admit = "admit", Tolerate = "tolerate", Refuse = "refuse";
 
     /// <summary>Sets.</summary>
-    public const string Routers = "routers", Indirect = "indirect", Seen = "seen", Denied = "denied", Overflow = "overflow";
+    public const string Containers = "containers", Routers = "routers", Indirect = "indirect", Seen = "seen", Denied = "denied",
+        Overflow = "overflow";
 
     /// <summary>The mark with which the bridged table hands a frame to the routed one, which can answer it.</summary>
     public const uint RefusedMark = 3;
 
     public const byte Icmp = 1, Tcp = 6;
-    public const int SourceMac = 6, DestinationMac = 0, MaxRecords = 4096;
+    public const int MaxRecords = 4096;
 
     public static readonly TimeSpan RecordTimeout = TimeSpan.FromMinutes(10);
     public static readonly bool[] Families = [false, true];
 
-    private const string Nodes = "nodes", Containers = "containers", Allowed = "allowed", EnforcedIngress = "enforced_ingress",
+    private const string Nodes = "nodes", Allowed = "allowed", EnforcedIngress = "enforced_ingress",
         EnforcedEgress = "enforced_egress";
 
     private static readonly uint[] FlowKey = [NfType.Mark, NfType.ClassId, NfType.InetProtocol, NfType.InetService];
@@ -136,27 +137,13 @@ internal static class PolicyChains
     public static NfElement Address(string set, IPAddress address, ReadOnlySpan<byte> data = default) =>
         NfElement.Of(Of(set, address.IsIPv6()), address.GetAddressBytes(), data);
 
-    public static byte[] Mac(MacAddress mac) => Key(mac)[..MacAddress.Length];
-
     public static byte[] Number(uint identity) => BitConverter.GetBytes(identity);
 
     /// <summary>Two fields of a concatenation.</summary>
     public static byte[] Port(byte protocol, ushort port) => [protocol, 0, 0, 0, (byte)(port >> 8), (byte)port, 0, 0];
 
-    public static NfExpressions Goto(this NfExpressions e, string chain) => e.Verdict(NfVerdict.Goto(chain));
-
-    public static NfExpressions Jump(this NfExpressions e, string chain) => e.Verdict(NfVerdict.Jump(chain));
-
-    public static NfExpressions Assign(this NfExpressions e, NfMeta key, uint value) => e.Immediate(0, Number(value)).MetaSet(key, 0);
-
-    public static NfExpressions Is(this NfExpressions e, NfMeta key, uint value) =>
-        e.Meta(key, 0).Compare(NfCompare.Equal, 0, Number(value));
-
     public static NfExpressions Has(this NfExpressions e, NfMeta key, string set, bool inverted = false) =>
         e.Meta(key, 0).Lookup(set, 0, inverted);
-
-    public static NfExpressions LoadMac(this NfExpressions e, int offset, int register) =>
-        e.Payload(NfPayloadBase.LinkLayer, offset, MacAddress.Length, register);
 
     public static NfExpressions LoadAddress(this NfExpressions e, bool ipv6, bool isDestination, int register) =>
         e.Payload(NfPayloadBase.Network, (ipv6 ? 8 : 12) + (isDestination ? Length(ipv6) : 0), Length(ipv6), register);

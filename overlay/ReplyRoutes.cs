@@ -58,6 +58,10 @@ internal sealed class ReplyRoutes
                    .Compare(NfCompare.Equal, 0, address.GetAddressBytes()), uplink)),
         ]);
 
+    /// <returns>The connection mark that routes through a link; null: it is not one of several uplinks.</returns>
+    internal uint? MarkOf(string link, AddressFamily family) =>
+        _uplinks.Find(uplink => uplink.Family == family && uplink.Names.Contains(link)) is { } found ? MarkOf(found) : null;
+
     /// <summary>A strict reverse path filter has to see the mark, or it drops requests on all uplinks but one.</summary>
     internal IEnumerable<(string Name, string Value)> Sysctls() =>
         from uplink in _uplinks

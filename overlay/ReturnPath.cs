@@ -21,7 +21,7 @@ public static class ReturnPath
 {
     // The balancers' marks are small, or begin with 0x56, or have the highest bit.
     private const uint Flag = 0x68000000, NumberMask = 0x07ffffff, RoutingTable = 0x6f77, Priority = 90;
-    private const int SourceMac = 6, Number = 2, NumberLength = 4;
+    private const int Number = 2, NumberLength = 4;
     private const string Requests = "requests";
 
     /// <summary>How the MACs of all nodes' ingress links begin.</summary>

@@ -19,8 +19,7 @@ internal static class RoutedPolicy
     private const string Answer = "answer", Locate = "locate", ByAddress = "by_address", Inside = "inside", Ports = "ports",
         External = "external", Outside = "outside", RecordedEgress = "recorded_egress";
 
-    // NFT_REJECT_ICMPX_PORT_UNREACH, NF_CT_STATE_RELATED and RTN_UNICAST.
-    private const byte PortUnreachable = 1;
+    // NF_CT_STATE_RELATED and RTN_UNICAST.
     private const uint Related = 4, Unicast = 1;
 
     private static readonly string[] Records = [Seen, Denied];
@@ -53,7 +52,7 @@ internal static class RoutedPolicy
         // Before the tables that set marks of their own.
         .With(NfChain.Base("prerouting", "filter", NfHook.PreRouting, NfPriority.Mangle - 10),
         [
-            Rule("reply", e => e.Ct(NfCt.Direction, 0).Compare(NfCompare.Equal, 0, [1]).Accept()),
+            Rule("reply", e => e.IsReply().Accept()),
             Rule("ICMP error", e => e.Ct(NfCt.State, 0).Bitwise(0, 0, Number(Related), new byte[4])
                 .Compare(NfCompare.NotEqual, 0, new byte[4]).Accept()),
             Rule("for this node", e => e.Is(NfMeta.Mark, PolicyConfig.ExemptMark).Accept()),

@@ -15,6 +15,12 @@ internal static class RuleParts
     /// <summary>Length of an interface name in a key, and how many registers it takes.</summary>
     internal const int NameLength = 16, NameRegisters = 4;
 
+    /// <summary>Offsets in an Ethernet header.</summary>
+    internal const int SourceMac = 6, DestinationMac = 0;
+
+    // NFT_REJECT_ICMPX_PORT_UNREACH.
+    internal const byte PortUnreachable = 1;
+
     // NF_CT_STATE_* and IPS_DST_NAT (linux/netfilter/nf_conntrack_common.h).
     private const uint Invalid = 1, Established = 2, Related = 4, New = 8, Untracked = 64, DestinationNat = 1 << 5;
 
@@ -46,6 +52,25 @@ internal static class RuleParts
     internal static NfExpressions Accept(this NfExpressions e) => e.Verdict(NfVerdict.Accept);
 
     internal static NfExpressions Drop(this NfExpressions e) => e.Verdict(NfVerdict.Drop);
+
+    internal static byte[] Mac(MacAddress mac) => Key(mac)[..MacAddress.Length];
+
+    internal static NfExpressions Goto(this NfExpressions e, string chain) => e.Verdict(NfVerdict.Goto(chain));
+
+    internal static NfExpressions Jump(this NfExpressions e, string chain) => e.Verdict(NfVerdict.Jump(chain));
+
+    internal static NfExpressions Assign(this NfExpressions e, NfMeta key, uint value) =>
+        e.Immediate(0, BitConverter.GetBytes(value)).MetaSet(key, 0);
+
+    internal static NfExpressions Is(this NfExpressions e, NfMeta key, uint value) =>
+        e.Meta(key, 0).Compare(NfCompare.Equal, 0, BitConverter.GetBytes(value));
+
+    internal static NfExpressions LoadMac(this NfExpressions e, int offset, int register) =>
+        e.Payload(NfPayloadBase.LinkLayer, offset, MacAddress.Length, register);
+
+    /// <summary>Packets of a tracked connection that go to whoever opened it.</summary>
+    internal static NfExpressions IsReply(this NfExpressions e, bool so = true) =>
+        e.Ct(NfCt.Direction, 0).Compare(NfCompare.Equal, 0, [so ? (byte)1 : (byte)0]);
 
     /// <summary>The EtherType behind a VLAN tag, if there is one.</summary>
     internal static NfExpressions EtherType(this NfExpressions e, ushort type) =>

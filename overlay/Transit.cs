@@ -32,6 +32,11 @@ internal static class TransitAddresses
     /// <summary>The IPv6 pair of a place, a /127 (RFC 6164).</summary>
     internal static (IPAddress Inside, IPAddress Outside) Pair6(int place) => Pair(Range6, place);
 
+    /// <summary>The host's address in the pair of an inside address; null: it is not one of ours.</summary>
+    internal static IPAddress? OutsideOf(IPAddress inside) => RangeOf(inside.AddressFamily).Contains(inside)
+        ? Kernel.NetworkPrefix.Containing(inside, inside.GetAddressBytes().Length * 8 - 1).BaseAddress
+        : null;
+
     /// <summary>The place of an address of ours; null when it is none.</summary>
     internal static int? PlaceOf(IPAddress address)
     {

@@ -10,7 +10,8 @@ namespace OverlayNet.Overlay;
 internal sealed class TransitReconciler(Reconciliation report, OverlayConfig config, OverlayNetwork network, OwnershipMark mark,
     NetworkNamespace host, NetworkNamespace netns, int mtu)
 {
-    internal const string InsideName = "up0";
+    /// <summary>The second is for <see cref="FixedEgress"/>.</summary>
+    internal const string InsideName = "up0", ExitName = "up1";
 
     // The loopback interface's own route has 0; two routes of one prefix need two metrics.
     private const uint BehindLoopback = 10;
@@ -22,34 +23,57 @@ internal sealed class TransitReconciler(Reconciliation report, OverlayConfig con
     internal static string OutsideName(OverlayConfig config, OverlayNetwork network) =>
         $"{OutsidePrefix}{config.NodeShortId}{network.Vni:x6}";
 
+    internal static string OutsideExitName(OverlayConfig config, OverlayNetwork network) => $"{OutsideName(config, network)}x";
+
     private bool CarriesIPv6 => network.Subnet6 is not null && config.HostUsesIPv6;
 
     /// <returns>The transit as it shall be; null when there is none. The inside addresses are the caller's to set.</returns>
     internal Transit? Run(NetlinkSocket socket, RouteLinks links)
     {
-        var inside = links.Get(InsideName);
         if (!network.HasTransit)
-        {
-            if (inside is not null)
-                report.Repair(network.Name, $"delete link {InsideName}, because an --internal network has no link to the host",
-                    () => links.Delete(inside.Index));
-            return null;
-        }
+            return Remove(links, InsideName, "an --internal network has no link to the host");
         using var hostSocket = NetlinkSocket.Open(NetlinkProtocol.Route, host);
-        var hostLinks = new RouteLinks(hostSocket);
-        var name = OutsideName(config, network);
+        if (Ensure(socket, links, hostSocket, InsideName, OutsideName(config, network)) is not var (transit, outside))
+            return null;
+        EnsureHostRoutes(hostSocket, outside, transit);
+        if (network.Ingress is not null || network.PublishesContainerPorts)
+            EnsureLoopback(hostSocket, outside);
+        return transit;
+    }
+
+    /// <inheritdoc cref="Run"/>
+    internal Transit? RunExit(NetlinkSocket socket, RouteLinks links)
+    {
+        if (network.Exits is [])
+            return Remove(links, ExitName, "this node holds no floating VIP for the network's egress");
+        using var hostSocket = NetlinkSocket.Open(NetlinkProtocol.Route, host);
+        return Ensure(socket, links, hostSocket, ExitName, OutsideExitName(config, network))?.Transit;
+    }
+
+    private Transit? Remove(RouteLinks links, string name, string reason)
+    {
+        if (links.Get(name) is { } inside)
+            report.Repair(network.Name, $"delete link {name}, because {reason}", () => links.Delete(inside.Index));
+        return null;
+    }
+
+    /// <param name="name">Of the host's end.</param>
+    private (Transit Transit, Link Outside)? Ensure(NetlinkSocket socket, RouteLinks links, NetlinkSocket hostSocket, string insideName,
+        string name)
+    {
+        var (inside, hostLinks) = (links.Get(insideName), new RouteLinks(hostSocket));
         if (inside is not null
             && (inside.LinkNetnsId is null || inside.LinkNetnsId != links.NetnsId(host) || hostLinks.Get(inside.Parent)?.Name != name))
         {
-            report.Repair(network.Name, $"delete link {InsideName} that does not lead to the host", () => links.Delete(inside.Index));
-            inside = links.Get(InsideName);
+            report.Repair(network.Name, $"delete link {insideName} that does not lead to the host", () => links.Delete(inside.Index));
+            inside = links.Get(insideName);
         }
         if (inside is null)
         {
             if (!report.Repair(network.Name, $"add veth link {name} between the network and the host",
-                () => Add(hostLinks, name)))
+                () => Add(hostLinks, name, insideName)))
                 return null;
-            inside = links.Get(InsideName);
+            inside = links.Get(insideName);
         }
         if (inside is null || hostLinks.Get(name) is not { } outside)
             return null;
@@ -59,16 +83,12 @@ internal sealed class TransitReconciler(Reconciliation report, OverlayConfig con
         // The host may have IPv6 only on chosen interfaces.
         if (network.Subnet6 is not null)
             SetOnHost($"net/ipv6/conf/{name}/disable_ipv6", config.HostUsesIPv6 ? "0" : "1");
-        var transit = new Transit(inside.Index, EnsureOutside(hostSocket, outside));
-        EnsureHostRoutes(hostSocket, outside, transit);
-        if (network.Ingress is not null || network.PublishesContainerPorts)
-            EnsureLoopback(hostSocket, outside);
-        return transit;
+        return (new Transit(inside.Index, EnsureOutside(hostSocket, outside)), outside);
     }
 
-    private void Add(RouteLinks hostLinks, string name)
+    private void Add(RouteLinks hostLinks, string name, string insideName)
     {
-        hostLinks.Add(new VethSpec { Name = name, PeerName = InsideName, PeerNetnsFd = netns.Fd });
+        hostLinks.Add(new VethSpec { Name = name, PeerName = insideName, PeerNetnsFd = netns.Fd });
         // The host may forward only link by link (HostForwarding).
         host.SetSysctl($"net/ipv4/conf/{name}/forwarding", "1");
     }

@@ -115,6 +115,8 @@ public static class DoctorChecks
     public static readonly DoctorCheck PeerSilent = Warning("peer.silent");
     public static readonly DoctorCheck PodmanApi = Warning("podman.api");
     public static readonly DoctorCheck PodmanContainer = Warning("podman.container");
+    public static readonly DoctorCheck EgressBypass = Error("egress.bypass");
+    public static readonly DoctorCheck EgressHolder = Error("egress.holder");
     public static readonly DoctorCheck PolicyBypass = Warning("policy.bypass");
     public static readonly DoctorCheck PolicyPending = Error("policy.pending");
     public static readonly DoctorCheck PublishedFiltered = Warning("published.filtered");

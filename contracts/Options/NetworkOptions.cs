@@ -5,6 +5,9 @@ namespace OverlayNet.Contracts;
 /// <summary>The options of a network.</summary>
 public static class NetworkOptions
 {
+    /// <summary>Among <see cref="Node.Features"/>: the node's daemon and kernel can carry <see cref="Network.Multicast"/>.</summary>
+    public const string MulticastFeature = "multicast";
+
     public static OptionSet<Network> Set { get; } = new(new Network { Id = "", Name = "", GatewayMac = "" },
     [
         new SpecOption("--subnet", nameof(NetworkCreateRequest.Subnet), OptionType.Prefixes,
@@ -55,6 +58,9 @@ public static class NetworkOptions
             UpdateHelp = "Encrypt traffic between nodes with WireGuard; --encrypted=false turns encryption off. Either change " +
                 "interrupts traffic briefly.",
         }.Stored((Network network) => network.Encrypted, (network, value) => network with { Encrypted = value }),
+        new SpecOption("--multicast", nameof(NetworkSpec.Multicast), Switch,
+            "Deliver UDP multicast and broadcast to the containers on all nodes.")
+            .Stored((Network network) => network.Multicast, (network, value) => network with { Multicast = value }),
         new SpecOption("--allow-overlap", nameof(NetworkCreateRequest.AllowOverlap), Switch,
             "Allow the subnet to overlap another overlay network's subnet, to lie inside a wider route of a host, or to contain a " +
             "node's name server that is to run in the network. It can never contain a host's route or overlap its LAN.")

@@ -96,6 +96,9 @@ public static class VipOptions
             "Port on the floating VIP to forward to --service: 80 forwards port 80, and 8080:80 forwards port 8080 to the service's port " +
             "80. Either may be a range. 443@api or 443@api.NETWORK forwards to another service. PROTO is tcp (if omitted) or udp.")
             .Stored((FloatingVip vip) => vip.Ports.Select(port => port.Spec()).ToList()),
+        new("--egress", nameof(VipSpec.Egress), List,
+            "Traffic that leaves from the floating VIP's address, such as 'app billing 198.51.100.0/24'. See 'overlaynet egress add'.")
+        { Key = "egress", ValueName = "'NETWORK FROM TO'", IsAllocated = true },
         new SpecOption("--route", nameof(VipSpec.Routes), List,
             "Route to install on the node that holds the floating VIP. Append any of ,via=ADDRESS ,interface=NAME ,source=ADDRESS " +
             ",table=N ,metric=N. Without interface=, the route uses the floating VIP's interface, " +

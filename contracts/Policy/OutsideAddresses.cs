@@ -15,6 +15,12 @@ public sealed class OutsideAddresses(IEnumerable<Node> nodes, IEnumerable<Floati
 
     private static readonly IPNetwork[] Everything = [new(IPAddress.Any, 0), new(IPAddress.IPv6Any, 0)];
 
+    /// <summary>Including any of the cluster's own addresses that are public.</summary>
+    public static IReadOnlyList<IPNetwork> Internet { get; } = [.. Everything.SelectMany(all => NetworkPrefix.Subtract(all, NotInternet))];
+
+    /// <summary>The nodes' addresses, the floating VIPs and the networks' subnets.</summary>
+    public IEnumerable<IPNetwork> Cluster => Hosts.Select(NetworkPrefix.Only).Concat(networks.SelectMany(network => network.Subnets()));
+
     private HashSet<IPAddress> Hosts => field ??=
     [
         .. nodes.SelectMany(node => new[] { node.Address, node.HostAddress }),

@@ -67,11 +67,15 @@ public sealed class PolicyParties(Network network, IEnumerable<Endpoint> endpoin
         && (labels.ContainsKey(PluginLabels.DockerEndpoint) || RuntimeStates.Of(endpoint) == RuntimeState.Starting);
 
     /// <summary>Its services first, whatever its health. A container in no group has one of its own name.</summary>
-    public string[] GroupsOf(Endpoint container)
+    public string[] GroupsOf(Endpoint container) => GroupsOf(container, ServiceGroups.GetValueOrDefault);
+
+    /// <inheritdoc cref="GroupsOf(Endpoint)"/>
+    /// <param name="serviceName">By a service's id.</param>
+    public static string[] GroupsOf(Endpoint container, Func<string, string?> serviceName)
     {
         string[] groups =
         [
-            .. container.Served().Select(ServiceGroups.GetValueOrDefault).OfType<string>().Union(
+            .. container.Served().Select(serviceName).OfType<string>().Select(PolicyNames.GroupFor).Union(
                 new[] { PolicyNames.GroupLabel, PolicyNames.RuntimeGroupsLabel }
                     .SelectMany(label => PolicyNames.Split(container.Labels.GetValueOrDefault(label))).Where(PolicyNames.IsGroup)),
         ];

@@ -140,7 +140,8 @@ public static class PolicySyntax
     private static bool IsGroupOrRouted(string name) =>
         PolicyNames.IsGroup(name.EndsWith(PolicyNames.Routed, StringComparison.Ordinal) ? name[..^PolicyNames.Routed.Length] : name);
 
-    private static IPNetwork? RangeOf(string text) => Prefixes.Parse(text) is var (address, length)
+    /// <returns>Null: it is neither an address nor a subnet without host bits.</returns>
+    public static IPNetwork? RangeOf(string text) => Prefixes.Parse(text) is var (address, length)
         ? Prefixes.HasHostBits(address, length) ? null : Prefixes.Of(address, length)
         : Prefixes.ParseAddress(text) is { } single ? NetworkPrefix.Only(single) : null;
 }

@@ -17,6 +17,9 @@ public static class VipsApi
     public static readonly ApiOperation<VipUpdateRequest, FloatingVip> Update = new("PATCH", "/v1/vips/{ref}", Access.Manage,
         "Update a floating VIP in place");
 
+    public static readonly ApiOperation<EgressChange, FloatingVip> ChangeEgress = new("PATCH", "/v1/vips/{ref}/egress", Access.Manage,
+        "Add or remove rules by which containers' traffic leaves from a floating VIP");
+
     public static readonly ApiOperation<NoBody, FloatingVip> Remove = new("DELETE", "/v1/vips/{ref}", Access.Manage,
         "Remove a floating VIP");
 

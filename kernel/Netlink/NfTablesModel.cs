@@ -89,7 +89,29 @@ public sealed record NfChainInfo(NfTable Table, NfChain Chain, ulong Handle, uin
 
 /// <summary>A rule as the kernel holds it.</summary>
 /// <param name="Expressions">The kernel's attribute list, as it dumps it.</param>
-public sealed record NfRuleInfo(NfTable Table, string Chain, ulong Handle, string? Comment, byte[] Expressions);
+public sealed record NfRuleInfo(NfTable Table, string Chain, ulong Handle, string? Comment, byte[] Expressions)
+{
+    /// <summary>What its counter has counted; null: it has none.</summary>
+    public long? CountedPackets()
+    {
+        // NFTA_EXPR_NAME, NFTA_EXPR_DATA and NFTA_COUNTER_PACKETS.
+        const ushort name = 1, data = 2, packets = 2;
+        foreach (var expression in new NetlinkAttributes(Expressions))
+        {
+            var isCounter = false;
+            foreach (var part in expression.Nested)
+            {
+                isCounter |= part.Type == name && part.String == "counter";
+                foreach (var field in isCounter && part.Type == data ? part.Nested : default)
+                {
+                    if (field.Type == packets)
+                        return (long)field.U64BigEndian;
+                }
+            }
+        }
+        return null;
+    }
+}
 
 /// <summary>A set or map as the kernel holds it.</summary>
 public sealed record NfSetInfo(NfTable Table, NfSet Set, ulong Handle);

@@ -66,6 +66,10 @@ public sealed class RouteFdb(NetlinkSocket socket)
     public static RouteRequest Replacing(FdbEntry entry) =>
         Request("replace FDB entry", entry, RouteMessageType.NewNeigh, NetlinkFlags.Create | NetlinkFlags.Replace);
 
+    /// <summary>Adds one more VTEP for the all-zero MAC.</summary>
+    public static RouteRequest Appending(FdbEntry entry) =>
+        Request("append FDB entry", entry, RouteMessageType.NewNeigh, NetlinkFlags.Create | NetlinkFlags.Append);
+
     public static RouteRequest Deleting(FdbEntry entry) => Request("delete FDB entry", entry, RouteMessageType.DelNeigh, NetlinkFlags.None);
 
     private static RouteRequest Request(string verb, FdbEntry entry, ushort type, NetlinkFlags flags) =>

@@ -103,6 +103,7 @@ internal static class CommandLine
             TokenCommand.Create(shell),
             CatalogTokenCommand.Create(shell),
             PolicyCommands.Create(shell),
+            EgressCommands.Create(shell),
             AuthorityCommand.Create(shell),
             shell.AcrossDataCentres(NodeCommands.Create(shell)),
             shell.AcrossDataCentres(NetworkCommands.Create(shell)),

@@ -48,6 +48,7 @@ internal static class Checkup
         new("addresses", AddressChecks.Run),
         new("containers", ContainerChecks.Run),
         new("containers", PolicyChecks.Run, isSure: true),
+        new("containers", EgressChecks.Run, isSure: true),
         new("containers", LookupChecks.Run, isSure: true),
         new("balancer", BalancerChecks.Run),
         new("limits", LimitChecks.Run),

@@ -216,6 +216,10 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
         var hostRoutes = new RouteEvidence(ProbeNamespace.HostOf(node), node.Host, host);
         var points = Points(endpoint, network, netns, destination, host);
         var egress = EgressProbes(destination, probe);
+        var exits = egress.Select(one => EgressHops.For(node.Snapshot, network, endpoint, one.Destination)).OfType<TraceHop>().ToList();
+        hops.AddRange(exits);
+        if (exits.Exists(hop => !hop.Ok))
+            return new TracePath { Address = address, Hops = hops };
         if (egress.Count > 0)
             points.AddRange(EgressPoints(network, host, probe));
         var (fired, faults) = probing?.Run(endpoint, client, destination, probe, points, published) ?? (null, []);
@@ -234,8 +238,8 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
             if (at is null)
                 continue;
             if (backend.Origin == BackendOrigin.External && faults.TrueForAll(fault => fault.Object != backend.Name))
-                hops.Add(TraceWalk.Fine("endpoint", backend.Name,
-                    "the backend is outside the cluster; traffic leaves through the client's node, with that node's source address"));
+                hops.Add(TraceWalk.Fine("endpoint", backend.Name, "the backend is outside the cluster" +
+                    (exits is [] ? "; traffic leaves through the client's node, with that node's source address" : "")));
             else if (backend.Endpoint.NodeId == node.NodeId)
                 hops.AddRange(backend.Endpoint.Kind == EndpointKind.Container
                     ? TraceWalk.Local(backend.Endpoint, netns, outside, NamespaceReading.Of(backend.Endpoint.Netns), at)

@@ -18,6 +18,8 @@ internal static class VipRoutes
         VipsApi.Create.Answer((call, request) => call.Registry.Vips.CreateAsync(request, call.By, call.Aborted)),
         VipsApi.Show.Answer(call => Resolve.Vip(call.Current, call.Route("ref"))),
         VipsApi.Update.Answer((call, request) => call.Registry.Vips.UpdateAsync(call.Route("ref"), request, call.By, call.Aborted)),
+        VipsApi.ChangeEgress.Answer((call, change) =>
+            call.Registry.Vips.ChangeEgressAsync(call.Route("ref"), change, call.By, call.Aborted)),
         VipsApi.Remove.Answer(call => call.Registry.Vips.RemoveAsync(call.Route("ref"), call.By, call.Aborted)),
         VipsApi.Move.Answer((call, request) => call.Registry.VipLeases.MoveAsync(call.Route("ref"), request.Node, call.By, call.Aborted)),
         VipsApi.Risks.Answer(call =>

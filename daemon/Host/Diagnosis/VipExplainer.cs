@@ -64,6 +64,7 @@ internal sealed class VipExplainer(NodeContext local, FloatingVipRunner runner)
             Ownership = ownership,
             Holder = explanation.Holder ?? (ownership.Holders is [var first, ..] ? first : null),
             // In plain VRRP, a router outside the cluster may be the master. Only a member would hear it.
+            HasEgress = vip.Egress is not null,
             Unheld = explanation.Unheld || (vip.Mode == FloatingVipMode.Fenced && hasMajority && VipRisks.HasNoCandidate(snapshot, vip)),
             Risks = risks,
             Remarks = [.. remarks, .. explanation.Remarks],

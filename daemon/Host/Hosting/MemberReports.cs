@@ -89,6 +89,7 @@ internal sealed class MemberReports
         metrics.OfCatalog(page, snapshot, prober.Routes);
         SummaryMetrics.Write(page, SummaryView.Of(local.Follower));
         ReachabilityMetrics.Write(page, _member.Agent.Reachability.Table, snapshot);
+        MulticastMetrics.Write(page, snapshot, local.Membership.NodeId);
         new TunnelMetrics(local, prober, Services.Tunnel, Services.Peers).Write(page);
         MetricsPage.OfManager(page, _member.Registry);
         RecoveryMetrics.Write(page, _member.Identity, _member.Manager);

@@ -30,7 +30,8 @@ namespace OverlayNet.Daemon.Hosting;
 internal sealed class NodeAgent : IAsyncDisposable
 {
     private const int MaxEagerNodes = 200;
-    private static readonly TimeSpan FirstSyncTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan FirstSyncTimeout = TimeSpan.FromSeconds(2), SuccessorTimeout = TimeSpan.FromSeconds(3);
+    private bool _keepsLeases;
     private readonly DaemonOptions _options;
     private readonly LoopGroup _loops;
     private readonly OverlayMonitor _monitor;
@@ -202,7 +203,34 @@ internal sealed class NodeAgent : IAsyncDisposable
 
     /// <summary>Hands over this node's floating VIPs, while the registry can still be told: the first thing of a stop.</summary>
     /// <param name="keepLeases">See <see cref="FloatingVipRunner.End"/>.</param>
-    public void ReleaseVips(bool keepLeases = false) => End(("floating VIPs", () => FloatingVips.End(keepLeases)));
+    public void ReleaseVips(bool keepLeases = false)
+    {
+        _keepsLeases |= keepLeases;
+        End(("floating VIPs", () => FloatingVips.End(keepLeases)));
+    }
+
+    /// <summary>The same, and then waits briefly for the successors, so that egress follows them while this daemon is down.</summary>
+    public async Task HandOverVipsAsync()
+    {
+        string? HolderOf(FloatingVip vip) => Follower.Current.VipHolders.GetValueOrDefault(vip.LeaseSet)?.NodeId;
+        var held = Follower.Current.Vips.Values.Where(vip => vip.Egress is not null && HolderOf(vip) == Local.Membership.NodeId
+            && Daemon.Registry.FloatingVipRules.Members(Follower.Current, vip).Count > 1).ToList();
+        ReleaseVips();
+        if (held is [] || _keepsLeases)
+            return;
+        using var timeout = new CancellationTokenSource(SuccessorTimeout, Local.Time);
+        try
+        {
+            for (var changed = Follower.Changed; held.Exists(vip => (HolderOf(vip) ?? Local.Membership.NodeId) == Local.Membership.NodeId);
+                changed = Follower.Changed)
+                await changed.WaitAsync(timeout.Token);
+            await Reconciler.ApplyThroughAsync(Follower.Current.Revision).WaitAsync(timeout.Token);
+        }
+        catch (OperationCanceledException)
+        {
+            // The selected traffic of this node's containers is dropped until the daemon returns.
+        }
+    }
 
     /// <summary>Stops without touching the kernel: what is there goes on, and the successor adopts it.</summary>
     public async ValueTask DisposeAsync()

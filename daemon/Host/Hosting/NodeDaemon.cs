@@ -273,7 +273,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             await EndAsync("Docker network plugin", plugin.DisposeAsync);
         await EndAsync("listeners", () => Listeners.CloseAsync());
         // Before the sockets close: on a manager the agent reaches the registry by the local one.
-        _member?.Agent.ReleaseVips();
+        await (_member?.Agent.HandOverVipsAsync() ?? Task.CompletedTask);
         if (_local is { } local)
             await EndAsync("socket", async () => await local.StopAsync(TimeSpan.FromSeconds(1)));
         if (_member is { } member)

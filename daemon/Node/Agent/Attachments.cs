@@ -86,13 +86,14 @@ internal sealed partial class Attachments(
             NetnsIdentity = identity,
             RestartName = RestartName(request),
             Interface = @interface,
-            Labels = request.Container is null ? await RecogniseAsync(request) ?? request.Labels
+            Labels = WithOtherRoute(request.Netns, request.Container is null ? await RecogniseAsync(request) ?? request.Labels
                 : reloaded is not null ? RecentDetachments.Labels(request.Labels, reloaded)
                 : AwaitsRuntime() ? RuntimeStates.With(request.Labels, RuntimeState.Starting)
-                : request.Labels,
+                : request.Labels),
         }, cancellation);
         try
         {
+            RequireNoEgressBypass(created);
             foreach (var update in reloaded is null ? [] : RecentDetachments.Rejoin(reloaded))
                 (created, revision) = await endpoints.UpdateAsync(created, update);
             var response = await CompleteAsync(request, created, revision,
@@ -134,6 +135,22 @@ internal sealed partial class Attachments(
         else
             reserve.Forget(endpoint.Id);
     }
+
+    /// <param name="endpoint">One that has a namespace, and is not connected yet.</param>
+    /// <exception cref="RegistryException">Traffic that an egress rule selects could leave from another address.</exception>
+    public void RequireNoEgressBypass(Endpoint endpoint)
+    {
+        var snapshot = follower.Current;
+        if (snapshot.Vips.Values.Any(vip => vip.Egress is not null))
+            EgressRules.RequireNoBypass(snapshot, endpoints.All
+                .Where(other => other.Id != endpoint.Id && NamespaceKey.AreSame(other.Netns, endpoint.Netns)).Append(endpoint));
+    }
+
+    /// <summary>Notes a default route that no overlay network has added, so that a manager can refuse an egress rule later.</summary>
+    private Dictionary<string, string>? WithOtherRoute(string netns, Dictionary<string, string>? labels) =>
+        ContainerLink.DefaultRoutes(netns).Find(link => !endpoints.All.Any(endpoint => endpoint.Mac == $"{link.Mac}")) is { } other
+            ? new(labels ?? []) { [EgressRule.OtherRouteLabel] = $"its interface {other.Name}" }
+            : labels;
 
     /// <summary>For a runtime that writes its container's resolv.conf itself.</summary>
     /// <param name="isJoined">See <see cref="SearchList.ToBeJoined"/>.</param>

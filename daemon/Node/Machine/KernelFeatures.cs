@@ -42,7 +42,10 @@ public static class KernelFeatures
                 "containers can take over each other's addresses; use a kernel with CONFIG_NF_TABLES_NETDEV"));
             features.Add(new KernelFeature(ClientAddresses.Feature, false, hasNetdev && TriesRules(ReturnPath.Probe),
                 "services cannot keep the client's address; use a kernel with CONFIG_NF_CONNTRACK_ZONES and CONFIG_NF_TABLES_NETDEV"));
-            features.Add(new KernelFeature(NetworkPolicy.Feature, false, hasNetdev && TriesRules(PolicyFilter.Probe),
+            var hasBridgeRules = hasNetdev && TriesRules(PolicyFilter.Probe);
+            features.Add(new KernelFeature(NetworkOptions.MulticastFeature, false, hasBridgeRules,
+                "networks cannot carry multicast; use a kernel with CONFIG_NF_TABLES_BRIDGE"));
+            features.Add(new KernelFeature(NetworkPolicy.Feature, false, hasBridgeRules,
                 "networks cannot have a policy; use a kernel with CONFIG_NF_TABLES_BRIDGE and CONFIG_NF_TABLES_NETDEV"));
             using var generic = NetlinkSocket.Open(NetlinkProtocol.Generic);
             features.Add(new KernelFeature(FallbackBalancer.IpvsFeature, false, GenericNetlink.Resolve(generic, "IPVS") is not null,
@@ -69,6 +72,7 @@ public static class KernelFeatures
         features.Add(new KernelFeature(NewCapabilities.IfMatchFeature, false, true, "the API ignores If-Match"));
         features.Add(new KernelFeature(ServiceOptions.PlacementFeature, false, true, "services have no expected replicas or nodes"));
         features.Add(new KernelFeature(NewCapabilities.TokenLabelsFeature, false, true, "join tokens have no labels"));
+        features.Add(new KernelFeature(EgressRule.Feature, false, true, "containers' traffic leaves from their node's address"));
         features.Add(new KernelFeature(Catalog.Feature, false, true, "the Consul catalog lists every service, and has no tokens"));
         if (!HostIPv6.IsInKernel)
             features.Add(new KernelFeature(IPv4Only.Feature, false, true, ""));

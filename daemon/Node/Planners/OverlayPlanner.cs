@@ -125,7 +125,9 @@ public static class OverlayPlanner
         var own = snapshot.NodeEndpoint(node.NodeId, network.Id);
         var hasHostClients = ForwardsHosts(node.NodeId) && LocalNetworks.HasHostClients(snapshot, network);
         var hostAccess = LocalNetworks.HasHostAccess(snapshot, node.NodeId, network);
-        var ingress = IngressNodes.IsOne(snapshot, node.NodeId) && (hasHostClients || LocalNetworks.Publishes(snapshot, network))
+        var egress = new EgressPlanner(snapshot, network, node.NodeId);
+        var ingress = IngressNodes.IsOne(snapshot, node.NodeId)
+            && (hasHostClients || egress.HasRules || LocalNetworks.Publishes(snapshot, network))
             ? ingressNodes.Value
             : NoIngress;
         var published = ingress.Count == 0
@@ -148,12 +150,10 @@ public static class OverlayPlanner
             Node = own is null
                 ? null
                 : new NodeEndpoint { Address4 = own.Address4, Address6 = own.Address6, Mac = MacAddress.Parse(own.Mac) },
-            Ingress = !ingress.TryGetValue(node.NodeId, out var self) ? null : new NodeEndpoint
-            {
-                Address4 = network.Subnet4 is null ? null : self.Address4,
-                Address6 = network.Subnet6 is null ? null : self.Address6,
-                Mac = self.Mac,
-            },
+            Ingress = IngressOf(node.NodeId),
+            Egress = egress.Plan(IngressOf),
+            Exits = sameServices?.Exits ?? egress.Exits(),
+            FloodedVteps = network.Multicast ? FloodedVteps() : null,
             VipMac = own is null ? null : VipMac,
             ExtraNeighbours = own is null ? [] : sameServices?.VipMac is not null ? sameServices.ExtraNeighbours : Vips(snapshot, network),
             Mtu = mtu,
@@ -209,6 +209,21 @@ public static class OverlayPlanner
                     }),
             ],
         };
+
+        NodeEndpoint? IngressOf(string nodeId) => !ingress.TryGetValue(nodeId, out var link) ? null : new NodeEndpoint
+        {
+            Address4 = network.Subnet4 is null ? null : link.Address4,
+            Address6 = network.Subnet6 is null ? null : link.Address6,
+            Mac = link.Mac,
+        };
+
+        // The same list while it is equal, so that the network need not be compared.
+        IReadOnlyList<IPAddress> FloodedVteps()
+        {
+            var flooded = endpoints.Where(endpoint => endpoint.Kind == EndpointKind.Node && endpoint.NodeId != node.NodeId
+                && snapshot.Nodes.ContainsKey(endpoint.NodeId)).Select(endpoint => Vtep(endpoint.NodeId)).Distinct().ToList();
+            return sameServices?.FloodedVteps is { } old && old.SequenceEqual(flooded) ? old : flooded;
+        }
 
         IPAddress Vtep(string nodeId) => vteps.GetValueOrDefault(nodeId) ?? (vteps[nodeId] = all.Of(network, snapshot.Nodes[nodeId]));
 

@@ -34,7 +34,8 @@ public sealed record PlanInput(Snapshot Snapshot, NodeFacts Node, DateTimeOffset
     /// <summary>Whether everything that a plan of the network depends on is the same as in the input before.</summary>
     public bool IsSame(PlanInput before, Network network)
     {
-        if (!Snapshot.SharesNetwork(before.Snapshot, network.Id))
+        if (!Snapshot.SharesNetwork(before.Snapshot, network.Id)
+            || (Snapshot.VipHolders != before.Snapshot.VipHolders && Snapshot.EgressOf(network.Id) is [_, ..]))
             return false;
         return Suppressed.All(id => before.Suppressed.Contains(id) || !IsOn(network, id))
             && before.Suppressed.All(id => Suppressed.Contains(id) || !IsOn(network, id));

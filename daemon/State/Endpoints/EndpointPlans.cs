@@ -57,6 +57,7 @@ internal static class EndpointPlans
             EncryptionRules.RequireTunnels([node], "network", network.Name, network.Subnet6 is not null);
         if (network.EnforcesPolicy)
             PolicyAccess.Require(node, "network", network.Name);
+        EgressRules.Require(draft.Snapshot, node, network);
         var services = ServicesOn(draft.Snapshot, network, serviceReference ?? "");
         if (services.Count > 1 && health is { Count: > 0 })
             throw Refuse.Invalid("health-of-several", "health", health[0],

@@ -51,12 +51,13 @@ public static class LocalNetworks
     public static bool HasHostClients(Snapshot snapshot, Network network) =>
         snapshot.Nodes.Values.Any(node => HostAccess.Covers(node, network));
 
-    /// <summary>Whether the node has containers in the network, or answers its published ports.</summary>
+    /// <summary>Whether the node has containers in the network, answers its published ports, or may carry its egress.</summary>
     public static bool IsOn(Snapshot snapshot, string nodeId, Network network) =>
         snapshot.NodeEndpoint(nodeId, network.Id) is not null
         || (!network.Internal && IngressNodes.IsOne(snapshot, nodeId)
             && (!network.Encrypted || NodeTunnel.Of(snapshot.Nodes[nodeId]) is not null)
-            && snapshot.ServicesOf(network).Any(service => IsOnEveryNode(snapshot, service)));
+            && (snapshot.ServicesOf(network).Any(service => IsOnEveryNode(snapshot, service))
+                || snapshot.EgressOf(network.Id).Exists(one => one.Vip.PriorityOf(snapshot.Nodes[nodeId]) > 0)));
 
     /// <summary>Whether clients outside reach any of a network's services by addresses of nodes.</summary>
     public static bool Publishes(Snapshot snapshot, Network network) =>

@@ -94,6 +94,12 @@ internal static class NewCapabilities
                 .Select(network => $"network {network.Name}").Order(StringComparer.Ordinal),
             Stores = ["Network.policy"],
         },
+        new("Multicast networks (--multicast)", "overlaynet network update --multicast=false NETWORK")
+        {
+            UsedBy = snapshot => snapshot.Networks.Values.Where(network => network.Multicast)
+                .Select(network => $"network {network.Name}").Order(StringComparer.Ordinal),
+            Stores = ["Network.multicast"],
+        },
         new("Port ranges and several services on a floating VIP", "overlaynet floating-vip update --service SERVICE --port PORT NAME")
         {
             Since = EarlierReleases.V03,
@@ -264,7 +270,7 @@ internal static class NewCapabilities
     {
         if (OlderNode(snapshot, feature) is not { } older)
             return;
-        throw feature == ClientAddresses.Feature && !EarlierReleases.IsRunBy(older)
+        throw feature is ClientAddresses.Feature or NetworkOptions.MulticastFeature && !EarlierReleases.IsRunBy(older)
             ? Refuse.Conflict("node-too-old", field, "true", $"the kernel of node '{older.Name}' lacks what this setting needs",
                 $"see 'overlaynet status' there, or {alternative}")
             : Refuse.Conflict("node-too-old", field, "true",

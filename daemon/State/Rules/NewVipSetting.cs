@@ -81,6 +81,10 @@ internal sealed record NewVipSetting(string Name, string Option, string Field, F
         {
             Feature = NewCapabilities.VipMigrationFeature,
         },
+        new("Fixed egress addresses", "--egress", "egress", vip => vip.Egress is not null, vip => vip.Egress![0].To)
+        {
+            Feature = EgressRule.Feature,
+        },
     ];
 
     /// <summary>Stored fields of floating VIPs that the release before this one may ignore.</summary>

@@ -35,7 +35,8 @@ internal static class SnapshotQueries
         VipAddresses = new(Kinds.Vip, one => one.AllAddresses.Select(text => KeyOf(Vip.Vrrp.VirtualAddress.Parse(text).Address))),
         VipSets = new(Kinds.Vip, one => [one.LeaseSet]),
         VipVrids = new(Kinds.Vip, VridKeys),
-        VipServices = new(Kinds.Vip, one => one.ServiceIds());
+        VipServices = new(Kinds.Vip, one => one.ServiceIds()),
+        VipEgress = new(Kinds.Vip, one => (one.Egress ?? []).Select(rule => rule.NetworkId).Distinct());
 
     /// <returns>Null: it is not a kind that a cluster file may misspell in each of its objects.</returns>
     public static KeyIndex? IdIndexOf(this Snapshot snapshot, ObjectKind kind) =>
@@ -92,8 +93,11 @@ internal static class SnapshotQueries
     public static IEnumerable<FloatingVip> VipsForwardingTo(this Snapshot snapshot, string serviceId) =>
         VipServices.Exactly(snapshot, serviceId);
 
+    public static IEnumerable<FloatingVip> VipsWithEgressOf(this Snapshot snapshot, string networkId) =>
+        VipEgress.Exactly(snapshot, networkId);
+
     /// <summary>Builds the index of <see cref="VipsForwardingTo"/>, which each temporary copy would otherwise build again.</summary>
-    public static void IndexVipServices(this Snapshot snapshot) => VipServices.In(snapshot);
+    public static void IndexVipServices(this Snapshot snapshot) => _ = (VipServices.In(snapshot), VipEgress.In(snapshot));
 
     private static IEnumerable<string> VridKeys(FloatingVip vip) =>
         (vip.NodeInterfaces?.Values ?? []).Append(vip.Interface).Select(name => $"{vip.Vrid}/{name}/");

@@ -25,6 +25,7 @@ internal static class VipHealth
             return Degraded($"held by {contested.Name}, but another machine also answers for its address", DoctorChecks.VipTwoOwners);
         if (holders.Count > 0)
             return WithoutService(snapshot, vip, holders[0].Name) ?? CutOff(snapshot, vip, holders[0], live)
+                ?? WithoutEgress(snapshot, vip, holders[0], live)
                 ?? OfHeld(vip, holders[0], members, VipOwnership.Of(vip, members, lease), live);
         if (members.Any(node => live.HeardVips.Contains((node.Id, vip.Id))))
             return WithoutService(snapshot, vip, "another VRRP router") ?? Ok("held by a VRRP router that does not report to the managers");
@@ -37,8 +38,8 @@ internal static class VipHealth
             return Unknown($"{last.Name} sends no heartbeats, but may still hold it");
         return before is null or { State: HealthState.Unknown } && IsNew(vip, nowUnixMs)
             ? Unknown("its first holder is being elected")
-            : Down($"no node holds it{(members.Any(node => IsEligible(vip, node, live)) ? "" : ", and none is eligible")}",
-                DoctorChecks.VipUnheld);
+            : Down($"no node holds it{(members.Any(node => IsEligible(vip, node, live)) ? "" : ", and none is eligible")}" +
+                (vip.Egress is null ? "" : ", so the traffic of its egress rules is dropped"), DoctorChecks.VipUnheld);
     }
 
     /// <summary>A silent member of a plain floating VIP, if no other member is on the link to hear whether it advertises.</summary>
@@ -72,6 +73,15 @@ internal static class VipHealth
              : NodeObservations.PathTo(node.Id, snapshot.Networks[service.NetworkId])).Contains(holder.Id))
          select service.Name).ToList() is [_, ..] services
             ? Degraded($"held by {holder.Name}, which cannot reach backends of {List(services)}", DoctorChecks.ServicePath)
+            : null;
+
+    private static Assessment? WithoutEgress(Snapshot snapshot, FloatingVip vip, Node holder, LiveNodes live) =>
+        (from network in (vip.Egress ?? []).Select(rule => rule.NetworkId).Distinct().Select(snapshot.Networks.GetValueOrDefault)
+         where network is not null && (!holder.Features.Contains(EgressRule.Feature) || !LocalNetworks.Builds(snapshot, holder.Id, network)
+             || (live.HasBrokenPaths && snapshot.EndpointsOf(network).Any(endpoint => endpoint.Kind == EndpointKind.Node
+                 && live.CutOffFrom(NodeObservations.PathTo(endpoint.NodeId, network)).Contains(holder.Id))))
+         select network.Name).ToList() is [_, ..] networks
+            ? Degraded($"held by {holder.Name}, which cannot carry the egress of {List(networks)}", DoctorChecks.EgressHolder)
             : null;
 
     private static Assessment OfHeld(FloatingVip vip, Node holder, IReadOnlyList<Node> members, VipOwnership ownership, LiveNodes live)

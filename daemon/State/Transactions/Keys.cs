@@ -134,6 +134,8 @@ internal static class Keys
     public static string VipAddress(IPAddress address) => $"{VipAddressPrefix}{Hex(address)}";
 
     /// <summary>Put by every VIP that joins or leaves a sync group, which checks what its members must have in common.</summary>
+    public static string Egress(string networkId) => $"idx/egress/{networkId}";
+
     public static string VipGroup(string name) => $"idx/vip-group/{name}";
 
     public static string Lease(string set) => $"{LeasePrefix}{set}/record";

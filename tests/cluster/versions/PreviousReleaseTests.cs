@@ -194,6 +194,34 @@ public sealed class PreviousReleaseTests
 
     [Fact]
     [Trait("Category", "Soak")]
+    public void Egress_rules_and_multicast_outlast_a_manager_of_10d5ecc1_and_are_refused_beside_it()
+    {
+        using var lab = new ServiceCluster();
+        lab.Do("vip create --address 192.0.2.100/24 --vrid 60 --interface eth0 partner");
+        lab.Do("egress add --network app --to internet --vip partner");
+        lab.Do("network update --multicast app");
+        Assert.Matches("(?s)--egress.*--multicast", lab.One.TryCli("cluster", "downgrade", "--check", "--to", "0.3").Output);
+
+        lab.One.RestartWith(Releases.Programs(Releases.Of10d5ecc1));
+        foreach (var path in new[] { "networks/app", "vips/partner" })
+            Wait.Until($"it has rewritten {path}", () => Commands.Run("curl", "-fsS", "--unix-socket", lab.One.Socket, "-X", "PATCH",
+                $"http://localhost/v1/{path}", "-d", """{"labels":{"old":"yes"}}""").Code == 0);
+        lab.One.RestartWith(null);
+        lab.Two.RestartWith(Releases.Programs(Releases.Of10d5ecc1));
+
+        Wait.Until("the manager knows", () => !$"{lab.One.Get("/v1/nodes/node2")["features"]}".Contains("fixed-egress"));
+        Assert.Matches("app +any +internet +partner", lab.Do("egress ls"));
+        Assert.True((bool?)lab.One.Get("/v1/networks/app")["multicast"]);
+        Assert.All(
+            [
+                lab.One.TryCli("egress", "add", "--network", "app", "--to", "10.9.0.1", "--vip", "partner"),
+                lab.One.TryCli("network", "create", "--multicast", "more"), lab.Two.TryCli("run", "--network", "app", "--", "true"),
+            ],
+            refused => Assert.Contains("node 'node2' runs an earlier release", refused.Error, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
     public void Token_labels_block_a_downgrade_and_are_refused_with_a_node_of_10d5ecc1()
     {
         using var managers = new ManagersCluster(workers: 0);

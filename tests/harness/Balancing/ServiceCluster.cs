@@ -76,8 +76,8 @@ public sealed class ServiceCluster : IDisposable
     /// <summary>The same server as a program on a node's host, on all its addresses.</summary>
     public static BackgroundProcess ServeOnHost(ClusterNode node, string port) => ServeOnHost(node.Netns, node.Name, port);
 
-    public static BackgroundProcess ServeOnHost(string netns, string name, string port) =>
-        BackgroundProcess.In(netns, "python3", "-c", Server, name, "::", port).Says("listening");
+    public static BackgroundProcess ServeOnHost(string netns, string name, string port, string address = "::") =>
+        BackgroundProcess.In(netns, "python3", "-c", Server, name, address, port).Says("listening");
 
     /// <summary>A namespace behind a container's own NAT, as with Docker in Docker. eBPF does not see its sockets.</summary>
     public string Nest(Container outer)

@@ -100,6 +100,13 @@ internal static class Pages
             ],
         },
         new("docs/guides/data-centres.md") { Untyped = [("overlaynet ", "takes two clusters: DataCentreTests")] },
+        new("docs/guides/multicast.md"),
+        new("docs/guides/egress.md")
+        {
+            Before = "overlaynet network create app\noverlaynet service create --network app billing",
+            BeforeBlocks = [("egress add", "until overlaynet floating-vip ls | grep node; do sleep 0.2; done")],
+            Files = [("egress: [app", "/root/partner.yaml", "overlaynet apply -f partner.yaml")],
+        },
         new("docs/guides/vip-tracking.md"),
         new("docs/guides/vip-clouds.md") { Untyped = [("/actions/assign", "takes a cloud's API: TakeoverProgramTests")] },
         new("docs/reference/floating-vips.md"),

@@ -33,6 +33,7 @@ internal sealed class RedactedSnapshot
         [typeof(FloatingVip)] = ["addresses", "excluded", "routes", "rules", "interface", "nodeInterfaces", "syncGroup", "scriptUser"],
         [typeof(VipTrack)] = ["user"],
         [typeof(VipNotifyScript)] = ["user"],
+        [typeof(EgressRule)] = ["from", "to"],
         [typeof(VipHolder)] = ["set"],
         [typeof(Peer)] = ["allow", "addresses"],
         [typeof(PeerSilence)] = ["reason"],

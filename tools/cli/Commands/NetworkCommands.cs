@@ -43,10 +43,11 @@ internal static class NetworkCommands
     // Without --label: replacing the labels would cut a network off from the Docker network that they name.
     // The policy has commands of its own, which show what a change would break.
     private static CliCommand Update(Shell shell) => Objects.RequireChange(Objects.Update(shell,
-        new CliCommand("update", "Change a network's encryption or labels.", "network update --encrypted app",
+        new CliCommand("update", "Change a network's encryption, multicast or labels.", "network update --encrypted app",
             "network update --label-add team=shop app"),
-        "network", NetworksApi.Objects, NetworksApi.Update, NetworkOptions.Set.All.Where(option => option.Flag == "--encrypted"),
-        ObjectLists.OfNetworks(), network => network.Id), "give --encrypted or --encrypted=false, --label-add or --label-rm");
+        "network", NetworksApi.Objects, NetworksApi.Update, NetworkOptions.Set.All.Where(option => option.Type == OptionType.Switch),
+        ObjectLists.OfNetworks(), network => network.Id),
+        "give --encrypted or --encrypted=false, --multicast, --label-add or --label-rm");
 
     private static CliCommand List(Shell shell)
     {

@@ -14,7 +14,7 @@ internal static class HelpGroups
 
     private static readonly (string Title, string Names)[] Commands =
     [
-        ("Network and Service", "compose network service endpoint floating-vip policy dns catalog-token"),
+        ("Network and Service", "compose network service endpoint floating-vip policy egress dns catalog-token"),
         ("Cluster", "init join leave node token ca tunnel firewall peer cluster config"),
         ("Troubleshooting", "status doctor trace events top capture ui bundle"),
         ("File", "apply export import"),
@@ -37,7 +37,7 @@ internal static class HelpGroups
     {
         ["network"] =
         [
-            ("Common", "--subnet --subnet6 --encrypted --internal --label"),
+            ("Common", "--subnet --subnet6 --encrypted --internal --multicast --label"),
             ("Address", "--ip-range --gateway --gateway6 --allow-overlap"),
             ("Policy", "--allow --ingress --egress"),
             ("VXLAN", "--mtu --vni"),
@@ -60,7 +60,7 @@ internal static class HelpGroups
             ("Failover", "--mode --profile --store-loss --track --no-preempt --preempt --preempt-delay --equal-priorities --node-label " +
                 "--sync-group --startup-delay"),
             ("Program", "--on-takeover --notify --notify-script --script-user"),
-            ("Address and Route", "--node-interface --excluded-address --route --rule --macvlan --no-accept --announce-every"),
+            ("Address and Route", "--node-interface --excluded-address --egress --route --rule --macvlan --no-accept --announce-every"),
             ("VRRP", "--unicast --no-unicast --partner --advert --vrrp-version --auth-pass --checksum --no-link-local"),
         ],
         ["attach"] = Attachment,

@@ -48,7 +48,7 @@ internal static class ObjectLists
         {
             "--priority" => exported with { EmptyAllows = _ => "all nodes" },
             "--node-label" => list with { EmptyAllows = vip => vip.Priority > 0 ? "all nodes" : null },
-            "--node-interface" => exported,
+            "--node-interface" or "--egress" => exported,
             "--port" => exported with { Rules = ListRules.FloatingVipPorts },
             // Its two fields are replaced separately.
             "--notify" => exported with { Write = (request, vip, programs) => list.Write(list.Write(request, vip, []), vip, programs) },

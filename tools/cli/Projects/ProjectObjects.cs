@@ -69,6 +69,12 @@ internal sealed class ProjectObjects(ApiClient api, ClusterFile file, ExistingCl
         CancellationToken cancellation)
     {
         bool IsOwn(IReadOnlyDictionary<string, string> labels) => ExistingCluster.SetOf(labels) == set;
+        foreach (var network in snapshot.Networks.Where(network => IsOwn(network.Labels)))
+        {
+            foreach (var rules in EgressRule.Of(snapshot.Vips.Where(vip => IsOwn(vip.Labels)), network.Id).GroupBy(one => one.Vip.Id))
+                await api.SendAsync(VipsApi.ChangeEgress.For(rules.Key),
+                    new EgressChange(Remove: [.. rules.Select(one => one.Rule.Spec(network.Id))]), cancellation);
+        }
         ApiOperation[] removals =
         [
             .. snapshot.Vips.Where(vip => IsOwn(vip.Labels)).Select(vip => VipsApi.Remove.For(vip.Id)),

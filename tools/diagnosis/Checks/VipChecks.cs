@@ -38,7 +38,8 @@ internal static class VipChecks
             if (vip.Unheld)
                 yield return DoctorChecks.VipUnheld.Diagnose(vip.Name,
                     "no node holds the floating VIP, so its addresses do not answer" +
-                        (vip.Mode == FloatingVipMode.Fenced ? "" : " unless a VRRP router outside the cluster holds them"),
+                        (vip.Mode == FloatingVipMode.Fenced ? "" : " unless a VRRP router outside the cluster holds them") +
+                        (vip.HasEgress ? ", and the traffic of its egress rules is dropped" : ""),
                     vip.Failure,
                     $"run 'overlaynet floating-vip explain {vip.Name}' on each of its nodes, and fix the cause on one of them");
             foreach (var failure in vip.Ownership?.TakeoverFailures ?? [])

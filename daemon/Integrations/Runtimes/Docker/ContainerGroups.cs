@@ -2,6 +2,10 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
+/// <param name="Groups">As in <see cref="PolicyNames.RuntimeGroupsLabel"/>.</param>
+/// <param name="OtherNetwork">As in <see cref="EgressRule.OtherRouteLabel"/>.</param>
+internal sealed record JoiningContainer(string Groups, string? OtherNetwork);
+
 /// <summary>The groups that a container's labels give it under a network policy.</summary>
 internal sealed class ContainerGroups(DockerApi docker)
 {
@@ -24,7 +28,8 @@ internal sealed class ContainerGroups(DockerApi docker)
     /// container's lock meanwhile, which inspecting it would need, and listing does not.
     /// </summary>
     /// <returns>Null: Docker does not say. The container is then pending until it has been inspected.</returns>
-    public async Task<string?> AskAsync(string dockerNetworkId, string dockerEndpointId)
+    /// <param name="isOverlay">By the ID of one of Docker's networks; null: the container's other networks do not matter.</param>
+    public async Task<JoiningContainer?> AskAsync(string dockerNetworkId, string dockerEndpointId, Func<string, bool>? isOverlay)
     {
         using var timeout = new CancellationTokenSource(Timeout);
         try
@@ -32,10 +37,14 @@ internal sealed class ContainerGroups(DockerApi docker)
             if (!docker.Exists || (await docker.MembersAsync(dockerNetworkId, timeout.Token))
                 .FirstOrDefault(member => member.EndpointID == dockerEndpointId)?.Name is not { Length: > 0 } name)
                 return null;
-            return (await docker.ContainersNamedAsync(name, timeout.Token))
-                .Find(entry => entry.Names?.Contains($"/{name}") == true) is { } found
-                ? Of(found.Labels) is { Length: > 0 } groups ? groups : PolicyNames.GroupFor(Agent.ContainerNames.Label(name) ?? name)
-                : null;
+            var entries = await docker.ContainersNamedAsync(name, timeout.Token);
+            if (entries.Find(entry => entry.Names?.Contains($"/{name}") == true) is not { } found)
+                return null;
+            var other = isOverlay is null || found.NetworkSettings?.Networks is not { Count: > 1 } joined ? null
+                : (await docker.NetworksAsync(timeout.Token))
+                    .Find(network => joined.ContainsKey(network.Name) && !network.Internal && !isOverlay(network.Id));
+            return new(Of(found.Labels) is { Length: > 0 } groups ? groups : PolicyNames.GroupFor(Agent.ContainerNames.Label(name) ?? name),
+                other is null ? null : $"Docker's network {other.Name}");
         }
         catch (Exception e) when (e is DockerException or OperationCanceledException)
         {

@@ -31,6 +31,7 @@ internal sealed record DockerNetwork
     public string Driver { get; set; } = "";
     public string Scope { get; set; } = "";
     public bool Attachable { get; init; }
+    public bool Internal { get; init; }
     public bool EnableIPv6 { get; init; }
     public DockerIpam? IPAM { get; init; }
     public Dictionary<string, string>? Options { get; init; }
@@ -66,6 +67,8 @@ internal sealed record DockerContainerEntry
     /// <summary>As <c>docker ps</c> shows it.</summary>
     public string? Status { get; init; }
     public Dictionary<string, string>? Labels { get; init; }
+
+    public DockerContainerNetworks? NetworkSettings { get; init; }
 
     /// <summary>podman 6 lists such a container as running.</summary>
     public bool IsStopping() => State == "stopping" || Status == "Stopping";

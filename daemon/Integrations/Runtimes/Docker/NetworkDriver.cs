@@ -116,8 +116,16 @@ internal sealed partial class NetworkDriver(
         var labels = endpoint.Labels.ToDictionary();
         if (hasResolver)
             labels[ResolverRouteLabel] = "yes";
-        if (network.Policy?.Strictest() > PolicyMode.Open && await groups.AskAsync(request.NetworkID, request.EndpointID) is { } named)
-            labels[PolicyNames.RuntimeGroupsLabel] = named;
+        var hasEgress = endpoints.Snapshot.Vips.Values.Any(vip => vip.Egress is not null);
+        var asked = hasEgress || network.Policy?.Strictest() > PolicyMode.Open
+            ? await groups.AskAsync(request.NetworkID, request.EndpointID, hasEgress ? id => bindings.Find(id) is not null : null)
+            : null;
+        if (asked is not null)
+            labels[PolicyNames.RuntimeGroupsLabel] = asked.Groups;
+        labels.Remove(EgressRule.OtherRouteLabel);
+        if ((needsBridge ? "the bridge that Docker's -p adds" : asked?.OtherNetwork) is { } otherRoute)
+            labels[EgressRule.OtherRouteLabel] = otherRoute;
+        agent.Attachments.RequireNoEgressBypass(endpoint with { Netns = sandbox, Labels = labels });
         (endpoint, var revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest
         {
             Netns = sandbox,

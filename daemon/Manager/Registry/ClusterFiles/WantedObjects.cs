@@ -51,6 +51,7 @@ internal static class WantedObjects
             Priorities = priorities is [] ? null : priorities,
             NodeInterfaces = FloatingVipRules.InterfaceSpecs(snapshot, vip).ToList() is { Count: > 0 } interfaces ? interfaces : null,
             NotifyStates = Labels(vip.NotifyStates),
+            Egress = VipEgress.Specs(snapshot, vip)?.Order(StringComparer.Ordinal).ToList(),
             Service = service?.Name,
             Network = service is null ? null : snapshot.Networks[service.NetworkId].Name,
         }) with

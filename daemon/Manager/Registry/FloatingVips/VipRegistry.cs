@@ -32,6 +32,19 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         return written;
     }
 
+    public async Task<Written<FloatingVip>> ChangeEgressAsync(string reference, EgressChange change, string by, CancellationToken cancel)
+    {
+        var id = Resolve.Vip(core.Current, reference).Id;
+        var written = await core.WriteAsync(draft =>
+        {
+            var vip = draft.Require(Kinds.Vip, id, reference, asOf: null);
+            return Plan(draft, vip, new VipUpdateRequest { Egress = VipEgress.Changed(draft.Snapshot, vip, change) });
+        }, cancel);
+        core.Record(Kinds.Vip, "egress", written.Value.Name, by, written.Revision,
+            Names.Some([.. (change.Add ?? []).Select(rule => $"+{rule}"), .. (change.Remove ?? []).Select(rule => $"-{rule}")]));
+        return written;
+    }
+
     /// <summary>Updates a floating VIP and gives it another name. It keeps its id, and so its lease and its holder.</summary>
     internal async Task<Written<FloatingVip>> RenameAsync(FloatingVip vip, VipCreateRequest wanted, string by, long? asOf,
         CancellationToken cancel)
@@ -74,6 +87,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         if (NewCapabilities.HasNewPorts(vip))
             NewCapabilities.RequireFeature(snapshot, NewCapabilities.PublishingFeature, "ports", "use single ports of one --service");
         vip = VipPrograms.ResolveNodes(snapshot, VipMembers.Apply(snapshot, vip, spec, isNew), start);
+        vip = VipEgress.Plan(draft, vip, spec.Egress);
         NewCapabilities.Require(snapshot, vip);
         if ((spec.Service ?? vip.ServiceId) is { Length: > 0 } service && (spec.Service ?? (object?)spec.Ports) is not null)
             vip = vip with { ServiceId = Resolve.Service(snapshot, service, spec.Network is "" ? null : spec.Network).Id };
@@ -197,6 +211,10 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
 
     private FloatingVip PlanVipRemoval(Draft draft, FloatingVip vip)
     {
+        if (VipEgress.Specs(draft.Snapshot, vip) is { } rules)
+            throw Refuse.Conflict("vip-in-use", "vip", vip.Name,
+                $"without it, the traffic of its egress rules would leave from the nodes' addresses: {Names.Some(rules)}",
+                $"remove them first: overlaynet floating-vip update --egress '' {vip.Name}");
         var id = vip.Id;
         var lease = draft.State.Leases.Leases.GetValueOrDefault(vip.LeaseSet);
         VipAddressClaims.Release(draft, vip, FloatingVipRules.AddressesOf(vip), mayBeHeld: lease.Value?.Holder is not null);

@@ -33,14 +33,17 @@ public sealed class NetworkRegistry(RegistryCore core)
                 NetworkOptions.Set.CheckRanges(after);
                 if (after.Encrypted != network.Encrypted)
                     CheckEncryption(draft, after);
+                if (after.Multicast && !network.Multicast)
+                    RequireMulticast(draft.Snapshot);
                 if (after != network)
                     draft.Put(after);
                 return request is NetworkUpdateRequest { Name: { } name }
                     ? PlanNetworkName(draft, after, Names.Label("name", name)) : after;
             }, cancel);
-        if (written.Value.Name != before.Name || request.Labels is not null || request.Encrypted is not null)
+        if (written.Value.Name != before.Name || request is not { Labels: null, Encrypted: null, Multicast: null })
             core.Record(Kinds.Network, "update", written.Value.Name, by, written.Revision,
                 written.Value.Name != before.Name ? $"renamed from {before.Name}"
+                : written.Value.Multicast != before.Multicast ? $"multicast turned {(before.Multicast ? "off" : "on")}"
                 : written.Value.Encrypted == before.Encrypted ? "labels"
                 : before.Encrypted ? "encryption turned off" : "encrypted");
         RecordPolicy(before, written, by);
@@ -116,8 +119,11 @@ public sealed class NetworkRegistry(RegistryCore core)
             core.Record(Kinds.Network, "policy", after.Value.Name, by, after.Revision, Names.Some(changes));
     }
 
-    private static bool IsUnused(Snapshot snapshot, Network network) =>
-        !snapshot.ServicesOf(network).Any() && snapshot.EndpointsOf(network).All(e => e.Kind == EndpointKind.Node);
+    private static void RequireMulticast(Snapshot snapshot) =>
+        NewCapabilities.RequireFeature(snapshot, NetworkOptions.MulticastFeature, "multicast", "leave --multicast out");
+
+    private static bool IsUnused(Snapshot snapshot, Network network) => snapshot.EgressOf(network.Id) is []
+        && !snapshot.ServicesOf(network).Any() && snapshot.EndpointsOf(network).All(e => e.Kind == EndpointKind.Node);
 
     private Network PlanNetwork(Draft draft, Network wanted, NetworkSpec request, string id)
     {
@@ -136,6 +142,8 @@ public sealed class NetworkRegistry(RegistryCore core)
         }
         if (wanted.Encrypted)
             EncryptionRules.RequireTunnels(draft.Snapshot.DataNodes, "encrypted", "true", wanted.Subnet6 is not null);
+        if (wanted.Multicast)
+            RequireMulticast(draft.Snapshot);
         CheckMtu(draft.Snapshot, wanted);
         NetworkOptions.Set.CheckRanges(wanted);
         var vni = ChooseVni(draft, wanted.Vni == 0 ? null : wanted.Vni);
@@ -179,6 +187,12 @@ public sealed class NetworkRegistry(RegistryCore core)
         if (users.Count > 0)
             throw Refuse.Conflict("network-in-use", "network", network.Name, $"the network is in use by {Names.Some(users)}",
                 "detach the endpoints ('overlaynet detach') and remove the services ('overlaynet service rm') first");
+        if (draft.Snapshot.EgressOf(id) is [var (vip, _), ..])
+            throw Refuse.Conflict("network-in-use", "network", network.Name, $"floating VIP '{vip.Name}' has egress rules for the network",
+                "remove them first, with 'overlaynet egress rm'");
+        draft.GuardUnchanged(Keys.Egress(id));
+        if (draft.State.Key(Keys.Egress(id)).Mod != 0)
+            draft.Release(Keys.Egress(id));
         draft.Delete(Kinds.Network.Key(id));
         draft.GuardUnchanged(Keys.Allocation(id));
         draft.Release(Keys.Allocation(id));

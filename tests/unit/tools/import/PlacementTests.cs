@@ -9,7 +9,7 @@ public sealed class PlacementTests : ImportFixture
     private const string Db = "db: {volumes: ['data:/d']}", OnNode2 = "placement: {constraints: [node.hostname == n2.example.com]}";
 
     protected override string[] Features =>
-        [ServiceOptions.PlacementFeature, NewCapabilities.AllPortsFeature, NewCapabilities.PublishingFeature];
+        [ServiceOptions.PlacementFeature, NewCapabilities.AllPortsFeature, NewCapabilities.PublishingFeature, EgressRule.Feature];
 
     [Theory]
     [InlineData("web: {}", "web 0")]
@@ -108,6 +108,17 @@ public sealed class PlacementTests : ImportFixture
 
         Assert.Equal(["shop-default/shop_web web"], Services());
         Assert.Contains("restart: \"always\"", File.ReadAllText(PathOf("o.yaml")), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_egress_rule_names_a_network_of_the_project_by_its_key()
+    {
+        await Apply((await Import(Project("web: {}",
+            "x-overlaynet: {vips: {exit: {addresses: [192.0.2.100/24], vrid: 5, interface: eth0, " +
+            "egress: [default web internet]}}}"))).Output);
+
+        Assert.Equal([new EgressRule(Assert.Single(Registry.Current.Networks.Keys), "web", "internet")],
+            Assert.Single(Registry.Current.Vips.Values).Egress);
     }
 
     [Fact]

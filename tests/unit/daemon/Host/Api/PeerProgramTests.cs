@@ -125,7 +125,7 @@ public sealed class PeerProgramTests : IAsyncLifetime
             network onReturn panicPercent path peers port ports preferLocal publishMode publishNotReady publishPolicy rampMs
             removeBackends scheduler send service shrinkPercent slowStartSeconds state status stopOnClientAfter subnet subnet6 successes
             timeoutMs unlessLast verify vip vip6 vni weight keepConnections nodes replicas serveStarting keepClientAddress
-            unlisted catalogName allow remove ingress egress
+            unlisted catalogName allow remove ingress egress multicast
             """;
 
         var fields = OverlayNet.Daemon.Api.ManagerRoutes.All.Where(route => route.CrossesDataCentres)

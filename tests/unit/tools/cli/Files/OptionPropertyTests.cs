@@ -67,6 +67,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         ["service --label"] = "a=1 | b=x=y a=",
         ["vip --address"] = "192.0.2.101/24 | 192.0.2.101/24 192.0.2.102",
         ["vip --excluded-address"] = "192.0.2.110/24 | 2001:db8::110/64",
+        ["vip --egress"] = "other~any~internet | other~web~10.9.0.0/16 other~db~10.9.0.1",
         ["vip --interface"] = "bond0",
         ["vip --priority"] = "n1=150 n2=120 | n1=150 90 | n2=0 n1=7",
         ["vip --node-label"] = "edge=yes",
@@ -143,6 +144,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
             {
                 Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, NewCapabilities.AllPortsFeature,
                     ServiceOptions.PlacementFeature, ClientAddresses.Feature, Catalog.Feature, NetworkPolicy.Feature,
+                    EgressRule.Feature, NetworkOptions.MulticastFeature,
                     NewCapabilities.AllAddressesFeature, NewCapabilities.PublishingFeature, NewCapabilities.VipMigrationFeature],
                 Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
             });

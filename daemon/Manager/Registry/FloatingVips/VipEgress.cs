@@ -1,0 +1,91 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>Parses a floating VIP's egress rules, and refuses those that could not be kept.</summary>
+internal static class VipEgress
+{
+    public const int MaxRules = 256;
+
+    /// <returns>Null: there are none.</returns>
+    public static List<string>? Specs(Snapshot snapshot, FloatingVip vip) =>
+        vip.Egress?.Select(rule => rule.Spec(snapshot.Networks.GetValueOrDefault(rule.NetworkId)?.Name ?? rule.NetworkId)).ToList();
+
+    /// <summary>All rules of the floating VIP after a change.</summary>
+    public static List<string> Changed(Snapshot snapshot, FloatingVip vip, EgressChange change)
+    {
+        var rules = (vip.Egress ?? []).ToHashSet();
+        foreach (var text in (change.Remove ?? []).DistinctBy(text => Parse(snapshot, text))
+            .Where(text => !rules.Remove(Parse(snapshot, text))))
+            throw Invalid(text, $"floating VIP '{vip.Name}' has no such rule", "list the rules with 'overlaynet egress ls'");
+        return [.. Specs(snapshot, vip with { Egress = [.. rules] })!, .. change.Add ?? []];
+    }
+
+    /// <param name="specs">Null: the rules stay, and must suit the floating VIP's other settings.</param>
+    public static FloatingVip Plan(Draft draft, FloatingVip vip, List<string>? specs)
+    {
+        var (snapshot, before) = (draft.Snapshot, vip.Egress ?? []);
+        var rules = specs?.Select(text => Parse(snapshot, text)).Distinct()
+            .OrderBy(rule => rule.Spec(rule.NetworkId), StringComparer.Ordinal).ToList() ?? before;
+        if (rules.Count > MaxRules)
+            throw Invalid($"{rules.Count} rules", $"a floating VIP has at most {MaxRules}", "combine them, with groups or wider subnets");
+        var after = rules.SequenceEqual(before) ? vip : vip with { Egress = rules is [] ? null : rules };
+        foreach (var rule in rules.Where(rule => snapshot.Networks.ContainsKey(rule.NetworkId)))
+            Check(snapshot, after, rule);
+        var changed = rules.Except(before).Concat(before.Except(rules)).Select(rule => rule.NetworkId).Distinct().ToList();
+        foreach (var id in changed)
+        {
+            draft.GuardUnchanged(Keys.Egress(id));
+            draft.Mark(Keys.Egress(id), vip.Id);
+        }
+        foreach (var id in rules.Except(before).Select(rule => rule.NetworkId).Distinct())
+            draft.GuardAlive(Kinds.Network.Key(id));
+        RequireNoBypass(snapshot, after, changed);
+        return after;
+    }
+
+    private static EgressRule Parse(Snapshot snapshot, string text)
+    {
+        if (text.ToLowerInvariant().Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [var network, var from, var to])
+            throw Invalid(text, "a rule has a network, a source and a destination", "write it as 'app billing 198.51.100.0/24'");
+        if (from != PolicyNames.Any && !PolicyNames.IsGroup(from))
+            throw Invalid(text, $"'{from}' is not a service, a group or 'any'", PolicyNames.GroupRemedy);
+        return new(Resolve.Network(snapshot, network).Id, from, PolicySyntax.RangeOf(to) is { } range ? PolicySyntax.NameOf(range)
+            : to == PolicyNames.Internet ? to
+            : throw Invalid(text, $"'{to}' is not an address, a subnet without host bits or 'internet'", "write it as 198.51.100.0/24"));
+    }
+
+    private static void Check(Snapshot snapshot, FloatingVip vip, EgressRule rule)
+    {
+        var network = snapshot.Networks[rule.NetworkId];
+        var text = rule.Spec(network.Name);
+        if (vip.Mode != FloatingVipMode.Fenced || vip.StoreLoss == StoreLoss.Vrrp)
+            throw Invalid(text, $"floating VIP '{vip.Name}' is not always fenced, so two nodes could send from its address",
+                "use a floating VIP with --mode fenced and without --store-loss vrrp");
+        if (network.Internal)
+            throw Invalid(text, $"network '{network.Name}' is internal, and has no egress", "use a network that is not internal");
+        if (!rule.Destinations().Select(range => range.BaseAddress.AddressFamily).Distinct().Any(family =>
+            EgressRule.SourceOf(vip, family) is not null && network.Subnets().Any(subnet => subnet.BaseAddress.AddressFamily == family)))
+            throw Invalid(text, "the network and the floating VIP do not both have an address in the destination's family",
+                "give the floating VIP such an address, or name another destination");
+        if (rule.Destinations() is [var only] && network.Subnets().Any(subnet => OutsideAddresses.Contains(subnet, only)))
+            throw Invalid(text, $"{rule.To} is inside the network", "name an outside address");
+        foreach (var (other, rival) in snapshot.EgressOf(network.Id).Where(one => one.Vip.Id != vip.Id
+            && one.Rule.Destinations().Any(theirs => rule.Destinations().Any(ours => Prefixes.Overlap(ours, theirs)))))
+            throw Refuse.Conflict("egress-overlap", "egress", text, $"it overlaps {rival.To}, for which the network uses '{other.Name}'",
+                "use one floating VIP for both, or put the containers on different networks");
+    }
+
+    private static void RequireNoBypass(Snapshot snapshot, FloatingVip vip, List<string> networkIds)
+    {
+        var containers = networkIds.Select(snapshot.Networks.GetValueOrDefault).OfType<Network>().SelectMany(snapshot.EndpointsOf)
+            .Where(endpoint => endpoint.Netns.Length > 0).Select(endpoint => (endpoint.NodeId, endpoint.Netns)).ToHashSet();
+        foreach (var container in containers.Select(one => one.NodeId).Distinct().SelectMany(snapshot.ContainersOn)
+            .GroupBy(endpoint => (endpoint.NodeId, endpoint.Netns)).Where(container => containers.Contains(container.Key)))
+            EgressRules.RequireNoBypass(snapshot, container,
+                id => snapshot.EgressOf(id).Where(one => one.Vip.Id != vip.Id).Concat(EgressRule.Of([vip], id)));
+    }
+
+    private static RegistryException Invalid(string text, string problem, string remedy) =>
+        Refuse.Invalid("invalid-egress", "egress", text, problem, remedy);
+}
