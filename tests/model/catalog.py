@@ -6,8 +6,9 @@ from . import routes
 from .checks import cleanliness, continuity, convergence, dns, isolation, ownership, readiness, routing, truthfulness, udp_flows
 from .checks.floating_vips import Holders
 from .checks.health_summary import HealthSummary
+from .checks.multicast import Broadcasts
 from .checks.policy import Verdicts
-from .operations import containers, daemons, docker, firewall, floating_vips, lifecycle, networks, partitions, policy, services
+from .operations import containers, daemons, docker, egress, firewall, floating_vips, lifecycle, networks, partitions, policy, services
 from .operations.base import Operation
 
 
@@ -74,6 +75,9 @@ OPERATIONS = {
     'policy-remove': Entry(10, policy.Remove()),
     'policy-ingress': Entry(14, policy.SetMode('ingress')),
     'policy-egress': Entry(8, policy.SetMode('egress')),
+    'egress-add': Entry(60, egress.Add()),
+    'egress-remove': Entry(6, egress.Remove()),
+    'network-multicast': Entry(10, networks.SetMulticast()),
 }
 
 # They are on only with --lifecycle. They take too long to be left to chance, so the generator takes them in turns.
@@ -126,8 +130,8 @@ POLICY = {name for name in OPERATIONS if name.startswith('policy-')}
 # They are on only with --enable, because each takes 20 s.
 PARTITIONS = {'partition', 'partition-without-quorum'}
 
-# It is on only with --enable, because earlier releases lack the option.
-NEW_OPTIONS = {'service-client-address'}
+# They are on only with --enable, because earlier releases lack them.
+NEW_OPTIONS = {'service-client-address', 'egress-add', 'egress-remove', 'network-multicast'}
 
 # They are on only with --enable, on a kernel that has IPVS.
 NEED_IPVS = {'service-balancer-ipvs'}
@@ -152,6 +156,8 @@ CHECKS = {
     'published-ports': partial(routing.Reachability, routes_of=routes.published_routes),
     'floating-vips': Holders,
     'floating-ports': partial(routing.Reachability, routes_of=routes.floating_routes),
+    'fixed-egress': partial(routing.Reachability, routes_of=routes.fixed_egress_routes),
+    'broadcasts': Broadcasts,
     'one-client-port': routing.OneClientPort,
     'verdicts': Verdicts,
     'health-summary': HealthSummary,

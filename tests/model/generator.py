@@ -109,6 +109,7 @@ def with_cleanup(steps, managers=1):
     if not model.settled:
         yield CHECK
     if model.networks or model.floating_vips:
+        yield from (Step('egress-remove', {'network': network, 'container': container}) for network, container in model.egress_rules)
         yield from (Step('floating-remove', {'vip': vip}) for vip in model.floating_vips)
         yield from (Step('detach', {'container': container, 'network': network}) for container, network in model.endpoints)
         yield from (Step('network-remove', {'network': network}) for network in model.networks)

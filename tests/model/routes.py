@@ -79,10 +79,19 @@ def container_routes(model):
 def egress_routes(model):
     for container in model.containers.values():
         for family, address in OUTSIDE_ADDRESSES.items():
-            if model.has_egress(container, family):
+            if model.has_egress(container, family) and not (family == 4 and model.has_egress_rule(container.name)):
                 for protocol in PROTOCOLS:
                     route = _direct('egress', container, address, protocol, address, node_address(container.node, family))
                     yield _leaving(route, model.uplinks(container, family)[0], policy.INTERNET)
+
+
+def fixed_egress_routes(model):
+    for (network, container), name in model.egress_rules.items():
+        if endpoint := model.endpoints.get((container, network)):
+            vip, address = model.floating_vips[name], OUTSIDE_ADDRESSES[4]
+            for protocol in PROTOCOLS:
+                route = _direct('fixed egress', endpoint.container, address, protocol, address, vip.address)
+                yield _leaving(route if model.holder(vip) else replace(route, backends={}), endpoint, policy.INTERNET)
 
 
 def _leaving(route, uplink, destination):

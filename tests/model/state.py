@@ -73,6 +73,8 @@ class Network:
     # Modes by group; the network's own is under ''.
     ingress: dict[str, str] = field(default_factory=dict)
     egress: dict[str, str] = field(default_factory=dict)
+    # None until a step has set it.
+    multicast: bool | None = None
 
     @property
     def is_enforced(self):
@@ -176,6 +178,8 @@ class Model:
     containers: dict[str, Container] = field(default_factory=dict)
     endpoints: dict[tuple[str, str], Endpoint] = field(default_factory=dict)
     floating_vips: dict[str, FloatingVip] = field(default_factory=dict)
+    # The floating VIP, by network and container.
+    egress_rules: dict[tuple[str, str], str] = field(default_factory=dict)
     containers_created: int = 0
     floating_vips_created: int = 0
     # Nodes on which the script that the floating VIPs track fails.
@@ -232,6 +236,10 @@ class Model:
 
     def has_egress(self, container, family=4):
         return bool(self.uplinks(container, family))
+
+    def has_egress_rule(self, container):
+        """Such a container cannot join another network."""
+        return any(name == container for _, name in self.egress_rules)
 
     def holder(self, vip):
         """None if no node is eligible."""

@@ -51,6 +51,10 @@ public sealed class ModelTests(ITestOutputHelper output)
         Run(TimeSpan.FromMinutes(45), [.. ClientAddress, "--floating-vips", "--duration", "1800", "--min-count", "5", "--quiet"]);
 
     [Fact]
+    public void Fixed_egress_and_multicast_agree_with_the_model() => Assert.Contains("PASSED: replay, 17 steps",
+        ModelProgram.Replay(TimeSpan.FromMinutes(10), "egress").Succeeded().Output, StringComparison.Ordinal);
+
+    [Fact]
     public void A_sequence_with_every_policy_operation_agrees_with_the_model()
     {
         var steps = Run(TimeSpan.FromMinutes(10), "--policy", "--seed", "1", "--steps", "50");

@@ -14,6 +14,7 @@ from .server import open_socket
 
 # Below the kernel's ephemeral ports.
 SOURCE_PORTS = range(10000, 32000)
+BROADCAST_PORT = 7000
 
 
 def _failure(error):
@@ -31,6 +32,7 @@ def _exchange(connection, size=1, text=''):
 class Client:
     def __init__(self):
         self._connections = {}
+        self._broadcasts = None
         self._senders = Senders()
         self._probes = Probes()
         self._counter = itertools.count(os.getpid() * 997)
@@ -81,6 +83,22 @@ class Client:
                 return [[_failure(error)] for _ in addresses]
             first = [_exchange(connection) for connection in connections]
             return list(zip(first, map(_exchange, connections)))
+
+    def broadcast(self, address, text):
+        with open_socket(address, 'udp') as sender:
+            sender.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+            sender.sendto(text.encode(), (address, BROADCAST_PORT))
+
+    def broadcasts(self):
+        """The texts that have arrived since the last call."""
+        if self._broadcasts is None:
+            self._broadcasts = open_socket('0.0.0.0', 'udp')
+            self._broadcasts.bind(('', BROADCAST_PORT))
+        texts = []
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                texts.append(self._broadcasts.recv(256, socket.MSG_DONTWAIT).decode())
+        return texts
 
     def resolve(self, server, name, kind, protocol, timeout):
         """Sends one query, and returns the response code and the answers."""

@@ -14,6 +14,7 @@ _POLICY_ELEMENT = re.compile(r'0x\w{8} \. (?:\w+:\w+ \. |.* expires )')
 _REMOTE_FDB_ENTRY = re.compile(r'(\S+) dev vx0 (?:dst (\S+)|master br0 static)')
 # Each node's link for published ports. Other nodes know its MAC whether or not the node has built the network.
 _INGRESS_MAC_PREFIX = '0e:6f:'
+_FLOOD_MAC = '00:00:00:00:00:00'
 
 
 class Leftovers(Check):
@@ -73,7 +74,10 @@ class Leftovers(Check):
         homes |= {other.macs_by_link().get('node0'): home for (home, name), other in overlays.items() if name == network.name}
         for entry in filter(None, map(_REMOTE_FDB_ENTRY.match, namespace.fdb)):
             mac, destination = entry.groups()
-            if not mac.startswith(_INGRESS_MAC_PREFIX):
+            if mac == _FLOOD_MAC:
+                if not network.multicast or destination not in {node_address(home) for home in homes.values() if home != node}:
+                    yield f'stale flood entry "{entry.string}"'
+            elif not mac.startswith(_INGRESS_MAC_PREFIX):
                 if homes.get(mac, node) == node or destination not in (None, node_address(homes[mac])):
                     yield f'stale FDB entry "{entry.string}"'
 

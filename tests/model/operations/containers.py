@@ -68,6 +68,7 @@ class Connect(Attach):
 
     def allowed(self, model, container, **endpoint):
         return (container in model.containers and model.containers[container].node not in model.stopped_nodes
+                and not model.has_egress_rule(container)
                 and not model.containers[container].docker and self.endpoint_allowed(model, container, **endpoint))
 
     def apply(self, model, container, **endpoint):

@@ -52,6 +52,9 @@ class OnExisting(Operation):
 
 
 class Remove(OnExisting):
+    def allowed(self, model, vip):
+        return vip in model.floating_vips and vip not in model.egress_rules.values()
+
     def apply(self, model, vip):
         return model.floating_vips.pop(vip)
 

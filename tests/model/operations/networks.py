@@ -36,7 +36,8 @@ class Remove(Operation):
         return {'network': pick(rng, model.networks)}
 
     def allowed(self, model, network):
-        return network in model.networks and not model.stopped_nodes and not model.departing
+        return network in model.networks and not model.stopped_nodes and not model.departing and all(
+            used != network for used, _ in model.egress_rules)
 
     def apply(self, model, network):
         removed = model.networks.pop(network)
@@ -50,3 +51,17 @@ class Remove(Operation):
         for endpoint in endpoints:
             cluster.detach(endpoint)
         cluster.cli(MANAGER, 'network', 'rm', network)
+
+
+class SetMulticast(Operation):
+    def draw(self, model, rng):
+        return {'network': pick(rng, model.networks), 'on': rng.random() < 0.7}
+
+    def allowed(self, model, network, on):
+        return network in model.networks
+
+    def apply(self, model, network, on):
+        model.networks[network].multicast = on
+
+    def execute(self, cluster, subject, network, on):
+        cluster.cli(MANAGER, 'network', 'update', f'--multicast={str(on).lower()}', network)
