@@ -41,7 +41,8 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster) : IDisposa
         pool.IsServedBy("cycle-0");
         Assert.Equal([_host.Address("cycle-0", "cycle-net")], pool.Resolve("tasks.cycle"));
         Assert.Equal("paused", cluster.Manager.Cli("endpoint", "ls", "--service", "cycle", "--format", "{{.State}}").Lines[1]);
-        foreach (var output in new[] { pool.Table, cluster.Manager.TryCli("doctor").Output, cluster.Manager.Cli("events").Output })
+        foreach (var output in new[] { pool.Table, cluster.Manager.TryCli("doctor", "--verbose").Output,
+            cluster.Manager.Cli("events").Output })
             Assert.Contains("the container is paused", output, StringComparison.Ordinal);
         _host.Run("unpause", "cycle-1");
         pool.Await("cycle-1", "healthy");

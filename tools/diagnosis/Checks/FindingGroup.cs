@@ -68,7 +68,7 @@ internal sealed record FindingGroup(Finding Cause, IReadOnlyList<Finding> Effect
 
     /// <summary>Of two findings of one check. A host's fault is found for each network or address, and one remedy ends them all.</summary>
     private static bool IsSameFault(Observation one, Observation other) => one.Observer == other.Observer
-        ? one.Finding.Remedy == other.Finding.Remedy && !one.Names(Subjects.Service).Any()
+        ? one.Finding.Remedy is { } remedy && remedy == other.Finding.Remedy && !one.Names(Subjects.Service).Any()
         : one.Finding.Object == other.Finding.Object
             && (ClusterWide.Any(start => one.Finding.Check.StartsWith(start, StringComparison.Ordinal))
                 || (one.Finding.Message, one.Finding.Remedy) == (other.Finding.Message, other.Finding.Remedy));

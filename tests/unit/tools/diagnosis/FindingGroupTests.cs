@@ -52,6 +52,11 @@ public sealed class FindingGroupTests
     ], "vxlan.path app to node2");
 
     [Fact]
+    public void Findings_without_a_remedy_are_not_taken_for_one_fault() => AssertCauses(
+        [Found(DnsUpstream, "192.0.2.53") with { Remedy = null }, Found(DnsUpstream, "192.0.2.54") with { Remedy = null }],
+        "dns.upstream 192.0.2.53", "dns.upstream 192.0.2.54");
+
+    [Fact]
     public void A_lost_quorum_is_one_fault() => AssertCauses(
     [
         Found(NodeSilent, "node2", Node2), Found(NodeSilent, "node3", Node3), Summary(HealthEntry.Manager, "node2", ManagerDown),
