@@ -79,8 +79,6 @@ internal sealed class SyncFindings(NodeContext local, Heartbeat heartbeat, Recon
 
     public IEnumerable<Finding> DesiredState() =>
         from difference in plane.Observe(reconciler.ReadInput())
-        // What could not be applied is reported with its own remedy, and waiting does not help.
-        where !reconciler.Last.Errors.Values.Any(error => error.Contains(difference.Difference, StringComparison.Ordinal))
         let check = difference.Part == "vip" ? DoctorChecks.DesiredStateVip : DoctorChecks.DesiredStateOverlay
         select check.Found(difference.Object, difference.Difference, null,
             "wait a few seconds for the daemon to repair this; if it recurs, " +

@@ -135,7 +135,7 @@ internal sealed partial class DataPlane(
         // The overlay may just have moved a default route, which decides how the container's other networks publish its ports.
         if (_applied is not null && VipPlanner.WithReattachedContainers(_applied.Vip, vipNext) is { IsEmpty: false } reattached)
             ApplyVip(pass with { Whole = false, Scope = OverlayScope.Nothing with { Networks = reattached } }, vipNext, vipNext);
-        _applied = new Applied(input, overlayNext, vipNext);
+        _applied = new Applied(input, overlayNext, vipNext, pass.Reported);
         OverlayApplied?.Invoke(snapshot, overlayNext);
         Draining = CountDraining(vipNext);
         _troubledNetworks = [.. overlayNext.Networks.Select(network => network.Name).Where(pass.Troubled.Contains)];
@@ -171,22 +171,23 @@ internal sealed partial class DataPlane(
         overlay.Apply(nothing with { ClusterId = input.Snapshot.ClusterId, Cluster = null });
     }
 
-    /// <summary>Every difference between what is desired and what is, changing nothing.</summary>
+    /// <summary>The differences between what is desired and what is, except those that the last application reported as errors.</summary>
     public IReadOnlyList<(string Part, string Object, string Difference)> Observe(PlanInput input)
     {
-        var differences = new List<(string, string, string)>();
+        var last = _applied;
         // What is due by time, such as the next step of a slow start, is desired only from the next application on.
-        var (wantedOverlay, wantedVip) = _applied is { } last && input.HasSameObjects(last.Input)
+        var (wantedOverlay, wantedVip) = last is not null && input.HasSameObjects(last.Input)
             ? (last.Overlay, last.Vip)
             : (OverlayPlanner.Plan(input), VipPlanner.Plan(input));
-        var plan = overlay.Plan(wantedOverlay);
-        differences.AddRange(plan.Changes.Select(change => ("overlay", change.Network, change.What)));
-        differences.AddRange(plan.Errors.Select(error => ("overlay", error.Network, $"{error.What}: {error.Message}")));
-        var observed = balancers.Observe(wantedVip);
-        differences.AddRange(observed.Changes.Select(change => ("vip", change.Network, $"{change.Where}: {change.What}")));
-        differences.AddRange(
-            observed.Errors.Where(error => !error.NamespaceGone).Select(error => ("vip", error.Network, error.ToString())));
-        return differences;
+        var (plan, observed) = (overlay.Plan(wantedOverlay), balancers.Observe(wantedVip));
+        bool IsNew(object difference) => last?.Reported.Contains(difference) != true;
+        return
+        [
+            .. plan.Changes.Where(IsNew).Select(change => ("overlay", change.Network, change.What)),
+            .. plan.Errors.Where(IsNew).Select(error => ("overlay", error.Network, $"{error.What}: {error.Message}")),
+            .. observed.Changes.Select(change => ("vip", change.Network, $"{change.Where}: {change.What}")),
+            .. observed.Errors.Where(error => !error.NamespaceGone && IsNew(error)).Select(error => ("vip", error.Network, $"{error}")),
+        ];
     }
 
     private (long, IReadOnlyDictionary<string, long>) CountDraining(VipConfig config)
@@ -239,8 +240,10 @@ internal sealed partial class DataPlane(
         {
             pass.Troubled.Add(error.Network);
             Log.Failed(logger, "overlay", error.Network, error.What, error.Message);
-            if (pass.Snapshot.Find(Kinds.Network, error.Network).Value is { } network)
-                pass.Errors.TryAdd(network.Id, error.ToString());
+            if (pass.Snapshot.Find(Kinds.Network, error.Network).Value is not { } network)
+                continue;
+            pass.Errors.TryAdd(network.Id, error.ToString());
+            pass.Reported.UnionWith([error, new OverlayChange(error.Network, error.What)]);
         }
         foreach (var (id, endpoint) in report.Endpoints)
         {
@@ -276,6 +279,7 @@ internal sealed partial class DataPlane(
         foreach (var network in failures.GroupBy(error => error.Network))
             pass.Errors[$"vip/{network.Key}"] = string.Join("; ", network.Distinct().Take(MaxReportedErrors));
         pass.Troubled.UnionWith(failures.Select(error => error.Network));
+        pass.Reported.UnionWith(failures);
         var more = failures.Count > 1 ? $" (and {failures.Count - 1} more; see the log)" : "";
         _vipPart.Done(revision, failures.Count > 0 ? $"{failures[0]}{more}" : null, time.GetUtcNow());
         // What is due by time (report.NextDue, the end of a drain; the next step of a slow start) is done by the resync that comes
@@ -325,7 +329,7 @@ internal sealed partial class DataPlane(
     }
 
     /// <summary>What the last application was made from and what it brought about.</summary>
-    private sealed record Applied(PlanInput Input, OverlayConfig Overlay, VipConfig Vip);
+    private sealed record Applied(PlanInput Input, OverlayConfig Overlay, VipConfig Vip, IReadOnlySet<object> Reported);
 
     /// <summary>One application under way.</summary>
     private sealed record Pass(PlanInput Input, bool Whole, OverlayScope Scope, bool Repairing, Dictionary<string, string> Errors)
@@ -337,6 +341,9 @@ internal sealed partial class DataPlane(
 
         /// <summary>Names of networks with an error, or with damage.</summary>
         public HashSet<string> Troubled { get; } = [];
+
+        /// <summary>The parts' errors behind <see cref="Errors"/>, and the changes that failed with them.</summary>
+        public HashSet<object> Reported { get; } = [];
         public HashSet<string> Gone { get; } = [];
         public Dictionary<string, string> Ready { get; } = [];
     }

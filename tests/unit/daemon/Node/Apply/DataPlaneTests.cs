@@ -98,6 +98,17 @@ public sealed class DataPlaneTests
         Assert.True(_steps.Whole);
     }
 
+    [Fact]
+    public void What_could_not_be_applied_is_not_reported_again_as_a_difference()
+    {
+        var network = With([]).Networks.Values.First().Name;
+        _steps.Errors = [new(network, "create vx0", "File exists")];
+        _steps.Differences = [new(network, "create vx0"), new(network, "create"), new("other", "create vx0")];
+        Apply(Here);
+
+        Assert.Equal([("overlay", network, "create"), ("overlay", "other", "create vx0")], _plane.Observe(_input));
+    }
+
     private List<string> Apply(params Endpoint[] endpoints) => Apply(NoneGone, endpoints);
 
     private List<string> Apply(HashSet<string> gone, params Endpoint[] endpoints)
@@ -118,6 +129,8 @@ public sealed class DataPlaneTests
         public Exception? Failure { get; set; }
         public bool NamespaceMissing { get; set; }
         public int BalancerCalls { get; set; }
+        public List<OverlayError> Errors { get; set; } = [];
+        public List<OverlayChange> Differences { get; set; } = [];
 
         /// <summary>The last application of the overlay compared everything.</summary>
         public bool Whole { get; set; }
@@ -145,7 +158,7 @@ public sealed class DataPlaneTests
 
         public OverlayReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare) => Reach(after, whole: false);
 
-        public OverlayReport Plan(OverlayConfig config) => Nothing;
+        public OverlayReport Plan(OverlayConfig config) => Nothing with { Changes = steps.Differences, Errors = steps.Errors };
 
         private OverlayReport Reach(OverlayConfig config, bool whole)
         {
@@ -156,7 +169,7 @@ public sealed class DataPlaneTests
                 config.Networks.SelectMany(
                     network => network.Endpoints.Select(endpoint => endpoint.Address4)
                         .Concat(network.Remotes.Select(remote => remote.Addresses[0]))));
-            return Nothing;
+            return Nothing with { Errors = steps.Errors };
         }
     }
 
