@@ -106,7 +106,9 @@ public sealed class ClusterNode
     }
 
     /// <summary>Takes a snapshot of its state directory, as of a running virtual machine.</summary>
-    public void SaveDisk() => Cluster.Script("save-disk", _cluster.Directory, Cluster.Number(Index));
+    /// <param name="others">Their disks are saved at the same moment.</param>
+    public void SaveDisk(params ClusterNode[] others) =>
+        Cluster.Script(["save-disk", _cluster.Directory, .. others.Prepend(this).Select(node => Cluster.Number(node.Index))]);
 
     public void RevertDisk() => Cluster.Script("revert-disk", _cluster.Directory, Cluster.Number(Index));
 

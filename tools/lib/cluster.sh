@@ -10,7 +10,7 @@
 #   power-off DIR N                              kill node N's processes and remove its kernel state; its state directory stays.
 #                                                The caller removes the node's containers
 #   power-on DIR N                               node N's network again, with the same MAC; without profiles, daemon not started
-#   save-disk DIR N | revert-disk DIR N          snapshot node N's state directory; put the snapshot back while the node is off
+#   save-disk DIR N... | revert-disk DIR N       snapshot state directories at one moment; put one back while its node is off
 #   form DIR                                     init on node 1, join on the others
 #   container DIR NAME                           a namespace PREFIX+NAME with its loopback up
 #   spawn DIR NAME NAMESPACE CMD...              a process inside a namespace, ended by 'down' or 'reap DIR NAME'
@@ -286,11 +286,14 @@ cluster_power_on() {
 
 # The node's processes are paused during the copy, so that all files are from one moment, as in a snapshot of a virtual machine.
 cluster_save_disk() {
-    local node=$1/nodes/$2 pids status=0
-    rm -rf "$node/saved-disk"
-    mapfile -t pids < <(ip netns pids "$(cluster_prefix "$1")n$2" 2>/dev/null)
+    local dir=$1 n pids status=0
+    shift
+    mapfile -t pids < <(for n; do ip netns pids "$(cluster_prefix "$dir")n$n" 2>/dev/null; done)
     kill -STOP "${pids[@]}" 2>/dev/null || true
-    cp -a --sparse=always "$node/state" "$node/saved-disk" || status=1
+    for n; do
+        rm -rf "$dir/nodes/$n/saved-disk"
+        cp -a --sparse=always "$dir/nodes/$n/state" "$dir/nodes/$n/saved-disk" || status=1
+    done
     kill -CONT "${pids[@]}" 2>/dev/null || true
     return $status
 }

@@ -163,6 +163,7 @@ public sealed class ManagerTests(ITestOutputHelper output)
         Assert.Equal(2, node.TryCli("restore", file).Code);
         var incarnation = (long)node.CliJson("backup")["incarnation"]!;
         var report = node.CliJson("restore", "--force", file);
+        var restoredAt = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
 
         Assert.True((long)report["incarnation"]! > incarnation);
         // What came after the backup and lives has its record and its address again, before anybody else could have it.
@@ -179,6 +180,8 @@ public sealed class ManagerTests(ITestOutputHelper output)
         Scratch.Remove(node.State);
         Directory.CreateDirectory(node.State);
         node.Start();
+        // An empty host has only its clock to number the new generation by.
+        Wait.Until("the last restore's second is over", () => DateTimeOffset.UtcNow.ToUnixTimeSeconds() > restoredAt);
         node.Cli("restore", file);
         Assert.Equal(id, (string)node.Status()["nodeId"]!);
         Assert.Contains(ManagersCluster.Network, Networks(node));

@@ -14,7 +14,7 @@ public sealed class QuorumRollbackTests
         ClusterNode[] managers = [.. world.Nodes.Take(3)];
         Converge(managers[0], world.Nodes);
         var before = Generation(managers[0]);
-        Array.ForEach(managers, node => node.SaveDisk());
+        managers[0].SaveDisk(managers[1..]);
         using var traffic = Traffic(world.Populate(world.Nodes[3]), "web");
 
         RollBack(managers);
