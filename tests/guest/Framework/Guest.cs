@@ -17,12 +17,12 @@ internal static class Guest
     /// <summary>Boots the guest, runs the methods and hands over every line they report when it comes.</summary>
     /// <returns>What the guest itself printed.</returns>
     internal static string Run(IEnumerable<string> methods, Action<TestEvent> report) =>
-        string.Join('\n', methods.GroupBy(KernelArgumentOf).Select(same => Boot(same.Key, same, report)));
+        string.Join('\n', methods.GroupBy(OptionsOf).Select(same => Boot(same.Key, same, report)));
 
-    private static string KernelArgumentOf(string method) =>
-        Type.GetType(method[..method.LastIndexOf('.')])?.GetCustomAttribute<KernelArgumentAttribute>()?.Argument ?? "";
+    private static string OptionsOf(string method) =>
+        Type.GetType(method[..method.LastIndexOf('.')])?.GetCustomAttribute<GuestOptionsAttribute>()?.Options ?? "";
 
-    private static string Boot(string kernelArgument, IEnumerable<string> methods, Action<TestEvent> report)
+    private static string Boot(string options, IEnumerable<string> methods, Action<TestEvent> report)
     {
         var share = Directory.CreateTempSubdirectory("overlaynet-guest-share.");
         try
@@ -37,7 +37,8 @@ internal static class Guest
                 WorkingDirectory = share.FullName,
             };
             foreach (var argument in (string[])[
-                "--timeout", SecondsLimit.ToString(), "--share", share.FullName, "--append", kernelArgument, "--",
+                "--timeout", SecondsLimit.ToString(), "--share", share.FullName,
+                .. options.Split(' ', StringSplitOptions.RemoveEmptyEntries), "--",
                 Environment.ProcessPath is { } host && Path.GetFileName(host) == "dotnet" ? host : "dotnet",
                 "exec", typeof(Guest).Assembly.Location, "run", list, results])
                 start.ArgumentList.Add(argument);

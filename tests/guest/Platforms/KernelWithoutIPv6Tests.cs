@@ -3,7 +3,7 @@ using OverlayNet.TestHarness;
 
 namespace OverlayNet.GuestTests.Platforms;
 
-[KernelArgument("ipv6.disable=1")]
+[GuestOptions("--append ipv6.disable=1")]
 [Trait(GuestKernel.Needs, GuestKernel.Speed)]
 public sealed class KernelWithoutIPv6Tests
 {
@@ -47,7 +47,7 @@ public sealed class KernelWithoutIPv6Tests
 }
 
 /// <summary>IPv6 is there, but turned off in every new namespace.</summary>
-[KernelArgument("ipv6.disable_ipv6=1")]
+[GuestOptions("--append ipv6.disable_ipv6=1")]
 [Trait(GuestKernel.Needs, GuestKernel.Speed)]
 public sealed class IPv6OffByDefaultTests
 {

@@ -5,7 +5,8 @@ using OverlayNet.TestHarness.Balancing;
 
 namespace OverlayNet.GuestTests.Vip;
 
-/// <summary>The return path and the resets on Debian's kernel. Emulated daemons take minutes.</summary>
+/// <summary>Return path and resets on Debian's kernel. Emulated daemons take minutes, and time out on one processor.</summary>
+[GuestOptions("--cpus 2")]
 [Trait(GuestKernel.Needs, GuestKernel.Stock)]
 [Trait("Category", "Soak")]
 public sealed class StockClientAddressTests
