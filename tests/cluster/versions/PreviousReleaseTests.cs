@@ -184,8 +184,10 @@ public sealed class PreviousReleaseTests
         foreach (var programs in new[] { Releases.Programs(Releases.Of10d5ecc1), null })
         {
             lab.One.RestartWith(programs);
-            Wait.Until("it has rewritten the network", () => Commands.Run("curl", "-fsS", "--unix-socket", lab.One.Socket, "-X", "PATCH",
-                "http://localhost/v1/networks/app", "-d", $$$"""{"labels":{"old":"{{{programs is not null}}}"}}""").Code == 0);
+            // The VNI of an enforced network is out of the earlier release's range.
+            Wait.Until("only this release rewrites the network", () => Commands.Run("curl", "-sS", "--unix-socket", lab.One.Socket,
+                "-X", "PATCH", "http://localhost/v1/networks/app", "-d", """{"labels":{"new":"yes"}}""").Output
+                .Contains(programs is null ? "\"new\":\"yes\"" : "\"field\":\"vni\"", StringComparison.Ordinal));
             Assert.NotEqual(PolicyCluster.Answered, lab.Try(other.Netns, $"{db.Address}:80", timeoutMs: 2000));
         }
         Assert.Matches("enforce(?s:.*)web +db:80", lab.Do("policy ls"));
