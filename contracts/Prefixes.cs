@@ -37,6 +37,9 @@ public static class Prefixes
     public static bool Overlap(IPNetwork a, IPNetwork b) =>
         a.BaseAddress.AddressFamily == b.BaseAddress.AddressFamily && (a.Contains(b.BaseAddress) || b.Contains(a.BaseAddress));
 
+    public static bool IsMulticast(IPAddress address) =>
+        address.IsIPv6Multicast || address.GetAddressBytes() is [>= 224 and < 240, _, _, _];
+
     public static int Bits(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork ? 32 : 128;
 
     /// <summary>How far an address is from the beginning of its prefix.</summary>

@@ -27,6 +27,8 @@ public sealed class PolicyParties(Network network, IEnumerable<Endpoint> endpoin
 {
     public static PolicyParty Host { get; } = new([PolicyNames.Host]);
 
+    public static PolicyParty Multicast { get; } = new([PolicyNames.Multicast]);
+
     public Network Network => network;
 
     public PolicyRules Rules { get; } = PolicyRules.Of(network.Policy);
@@ -60,6 +62,10 @@ public sealed class PolicyParties(Network network, IEnumerable<Endpoint> endpoin
             [.. ServiceBackends.OfAll(snapshot).Where(one => one.Service.NetworkId == network.Id)],
             new(snapshot.Nodes, snapshot.Vips, snapshot.Networks));
 
+    /// <summary>A multicast or broadcast address, which reaches every container.</summary>
+    public static bool IsForAll(Network network, IPAddress address) => Prefixes.IsMulticast(address) || address.Equals(IPAddress.Broadcast)
+        || (network.Subnet4 is { } subnet && address.Equals(Prefixes.At(subnet, Prefixes.LastOffset(subnet))));
+
     /// <summary>Its groups are in labels that its runtime has not reported yet. A driver option takes their place.</summary>
     public static bool IsPending(Endpoint endpoint) => endpoint is { ServiceId: null, Labels: var labels }
         && !labels.ContainsKey(PolicyNames.GroupLabel) && !labels.ContainsKey(PolicyNames.RuntimeGroupsLabel)
@@ -85,8 +91,8 @@ public sealed class PolicyParties(Network network, IEnumerable<Endpoint> endpoin
     public PolicyParty? ContainerAt(IPAddress address) => ByAddress.GetValueOrDefault(address);
 
     /// <returns>Null: an address of the network that no known container or service has.</returns>
-    public PolicyParty? At(IPAddress address, int protocol, int port) =>
-        Servers.GetValueOrDefault(new(address, protocol, port)) ?? ContainerAt(address) ?? Servers.GetValueOrDefault(new(address, 0, 0))
+    public PolicyParty? At(IPAddress address, int protocol, int port) => IsForAll(network, address) ? Multicast
+        : Servers.GetValueOrDefault(new(address, protocol, port)) ?? ContainerAt(address) ?? Servers.GetValueOrDefault(new(address, 0, 0))
         ?? (IsInside(address) ? null : new(outside.NamesOf(address)));
 
     public CheckedFlow Check(PolicyParty from, PolicyParty to, int protocol, int port)

@@ -203,10 +203,11 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
         hops.AddRange(TraceWalk.Reachability(destination, node.Reachability));
         var probe = new ProbePacket(port == 0 ? ProbeProtocol.Icmp : udp ? ProbeProtocol.Udp : ProbeProtocol.Tcp, source, address, port);
         var published = destination is { Service: null, Backends: [] } ? PublishedTarget.Of(node.Snapshot, probe) : null;
-        hops.Insert(0, published?.Hop(port) ?? TraceWalk.Target(destination, givenPort));
+        var isForAll = PolicyParties.IsForAll(network, address);
+        hops.Insert(0, isForAll ? TraceWalk.Multicast(network, probe) : published?.Hop(port) ?? TraceWalk.Target(destination, givenPort));
         hops.AddRange(PolicyHops.For(node.Snapshot, network, endpoint, destination, probe));
-        // A probe would only find the refusal.
-        if (hops[^1] is { Hop: PolicyHops.Hop, Ok: false })
+        // Nobody has to answer multicast, and a probe would only find the refusal.
+        if (isForAll || hops[^1] is { Hop: PolicyHops.Hop, Ok: false })
             return new TracePath { Address = address, Hops = hops };
         var flow = new FlowTuple(NamespaceSocket.AnyLike(address), address, ProbePatterns.NumberOf(probe), 0, (ushort)port);
         var route = new RouteEvidence(ProbeNamespace.Of(node, new(EndpointId: endpoint.Id))!, client, inside).Lookup(flow);

@@ -26,11 +26,8 @@ internal readonly record struct NodeAddresses(IPAddress Address, IPAddress? Loca
     public static void CheckReachable(IPAddress address)
     {
         if (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any) || address.Equals(IPAddress.Broadcast)
-            || IsMulticast(address))
+            || Prefixes.IsMulticast(address))
             throw Refuse.Invalid("invalid-address", "address", address.ToString(), "other nodes cannot reach this address",
                 "give this host's address on the network that connects the nodes");
     }
-
-    private static bool IsMulticast(IPAddress address) =>
-        address.IsIPv6Multicast || (Prefixes.Bits(address) == 32 && address.GetAddressBytes()[0] is >= 224 and < 240);
 }

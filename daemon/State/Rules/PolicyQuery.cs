@@ -38,6 +38,8 @@ internal static class PolicyQuery
     private static IEnumerable<CheckedFlow> Answers(PolicyParties parties, PolicyParty client, string name, PolicyPorts ports)
     {
         var isHost = client == PolicyParties.Host;
+        if (name == PolicyNames.Multicast)
+            return isHost ? [] : [Check(PolicyParties.Multicast)];
         if (Prefixes.ParseAddress(name) is { } address)
             return parties.At(address, ports.Protocol, ports.First) is { } party && !(isHost && PolicyNames.IsOutside(party.Names))
                 ? [Check(party)] : [];

@@ -61,8 +61,16 @@ public sealed class MulticastTests : IDisposable
         _lab.Do("policy allow --network cast any any");
         _lab.Do("policy mode --network cast --ingress enforce");
         Assert.Equal([0, 0, 0], Copies("denied", sender, listeners));
+        Assert.Contains("no rule allows 'sender multicast:7000/udp'",
+            _lab.One.TryCli("trace", "--udp", "sender", "239.1.1.1:7000").Output, StringComparison.Ordinal);
+        Assert.Equal([1, 1, 1], Verdicts());
         _lab.Do("policy allow --network cast sender multicast:7000/udp");
         Assert.Equal([Kinds, Kinds, Kinds], Copies("allowed", sender, listeners));
+        Assert.Equal([0, 0, 0], Verdicts());
+        _lab.Do("trace --udp sender 239.1.1.1:7000");
+
+        IEnumerable<int> Verdicts() => ((string[])["multicast", "[ff02::1]", "10.67.0.255"])
+            .Select(to => _lab.One.TryCli("policy", "check", "sender", $"{to}:7000/udp").Code);
     }
 
     [Fact]

@@ -153,6 +153,13 @@ internal static class TraceWalk
         return Fine("target", destination.Address.ToString(), "this address is outside the network, so traffic goes through the gateway");
     }
 
+    public static TraceHop Multicast(Network network, ProbePacket probe) =>
+        network.Multicast && probe.Protocol == ProbeProtocol.Udp
+            ? Fine("target", $"{probe.Destination}", $"each container of network {network.Name} gets a copy; no probe is sent")
+            : Fault("target", $"{probe.Destination}", "multicast and broadcast reach only the containers on this node", null,
+                network.Multicast ? "only UDP crosses nodes; give a port and --udp"
+                    : $"for UDP, run 'overlaynet network update --multicast {network.Name}'");
+
     /// <summary>What this node's reachability table says about the destination.</summary>
     public static IEnumerable<TraceHop> Reachability(TraceDestination destination, NodeReachability reachability) =>
     [
