@@ -33,6 +33,19 @@ public sealed class DockerEgressTests(ITestOutputHelper output) : IDisposable
         first.Run(["create", "--name", "both", .. billing, Images.Busybox, "true"]);
         first.Run("network", "connect", "own", "both");
         Assert.Contains("could leave through Docker's network own", first.TryRun("start", "both").Error, StringComparison.Ordinal);
+
+        first.Run("run", "-d", "--name", "running", "--label", "overlaynet.group=billing", "--network", "own", Images.Busybox,
+            "sleep", "600");
+        Assert.Contains("could leave through Docker's network own", first.TryRun("network", "connect", "pay", "running").Error,
+            StringComparison.Ordinal);
+        // At its start, the daemon registers what Docker has and the registry lacks. It then labels the witness.
+        first.Node.Kill();
+        first.Node.Start();
+        first.Run("run", "-d", "--name", "witness", "--network", "pay", Images.Busybox, "sleep", "600");
+        Wait.Until("it has its name", () => Endpoints().Contains("witness", StringComparison.Ordinal));
+        Assert.DoesNotContain("running", Endpoints(), StringComparison.Ordinal);
+
+        string Endpoints() => first.Node.Cli("endpoint", "ls", "--format", "{{.Name}}").Output;
     }
 
     [Fact]

@@ -40,7 +40,8 @@ internal sealed class ContainerGroups(DockerApi docker)
             var entries = await docker.ContainersNamedAsync(name, timeout.Token);
             if (entries.Find(entry => entry.Names?.Contains($"/{name}") == true) is not { } found)
                 return null;
-            var other = isOverlay is null || found.NetworkSettings?.Networks is not { Count: > 1 } joined ? null
+            // A running container's list does not have the network that it is joining yet.
+            var other = isOverlay is null || found.NetworkSettings?.Networks is not { } joined ? null
                 : (await docker.NetworksAsync(timeout.Token))
                     .Find(network => joined.ContainsKey(network.Name) && !network.Internal && !isOverlay(network.Id));
             return new(Of(found.Labels) is { Length: > 0 } groups ? groups : PolicyNames.GroupFor(Agent.ContainerNames.Label(name) ?? name),

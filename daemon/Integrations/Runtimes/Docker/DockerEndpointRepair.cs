@@ -39,7 +39,10 @@ internal sealed partial class DockerEndpointRepair(
                 }
                 foreach (var endpoint in connected.Where(endpoint => endpoints.Find(endpoint.EndpointID) is null))
                 {
-                    if (await AdoptAsync(container, endpoint) is { } problem)
+                    // After a refused 'docker network connect', the container still lists the endpoint, and its network does not.
+                    if (bindings.Find(endpoint.NetworkID) is not null
+                        && (await docker.EndpointsAsync(endpoint.NetworkID, cancellation)).Contains(endpoint.EndpointID)
+                        && await AdoptAsync(container, endpoint) is { } problem)
                         problems.Add(problem);
                 }
             });
