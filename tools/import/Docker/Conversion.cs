@@ -34,28 +34,10 @@ internal sealed record Conversion(SourceApplication Source, IReadOnlyDictionary<
         var networks = new NetworkConversion(cluster, into, problems).Convert(application.Networks);
         var (services, placements) = new ServiceConversion(application, networks, cluster, into).Convert(problems);
         var conversion = new Conversion(application, networks, services, placements);
-        into.Objects.AddRange(application.FloatingVips.Select(conversion.WithOwnService).Select(conversion.WithOwnNetworks));
+        into.Objects.AddRange(application.FloatingVips.Select(conversion.WithOwnService));
+        new RuleNames(conversion).Convert(into.Objects);
         RuntimeChanges.Note(conversion, into);
         return conversion;
-    }
-
-    /// <summary>An egress rule may name one of the project's networks by its key.</summary>
-    private FileObject WithOwnNetworks(FileObject vip)
-    {
-        string Converted(string rule) => rule.Split(' ', 2) is [var key, var rest]
-            && Source.Networks.FirstOrDefault(network => network.Key == key) is { } own && Networks.TryGetValue(own.Name, out var converted)
-            ? $"{converted.Name} {rest}" : rule;
-        return vip with
-        {
-            Settings =
-            [
-                .. vip.Settings.Select(setting => setting.Key != "egress" ? setting : setting with
-                {
-                    One = setting.One is null ? null : Converted(setting.One),
-                    Several = setting.Several?.Select(Converted).ToList(),
-                }),
-            ],
-        };
     }
 
     /// <summary>A floating VIP means the project's own service, also if another project has one of that name.</summary>

@@ -122,6 +122,25 @@ public sealed class PlacementTests : ImportFixture
     }
 
     [Fact]
+    public async Task Rules_name_the_services_of_a_stack_by_their_keys()
+    {
+        await Apply((await Import(Project("web: {}, db: {}, pay: {labels: {overlaynet.group: pay}}", """
+            networks: {default: {x-overlaynet: {allow: ['web db:5432', 'pay web/routed', 'host any'], ingress: [audit, db=enforce]}}}
+            x-overlaynet:
+              swarm-stack: true
+              vips: {exit: {addresses: [192.0.2.100/24], vrid: 5, interface: eth0, egress: [default web internet]}}
+            """))).Output);
+
+        var (web, db) = (NameOf("web"), NameOf("db"));
+        var policy = Assert.Single(Registry.Current.Networks.Values).Policy!;
+        Assert.NotEqual("web", web);
+        Assert.Equal(["host any", $"pay {web}/routed", $"{web} {db}:5432", "audit", $"{db}=enforce"], policy.Allow.Concat(policy.Ingress));
+        Assert.Equal(web, Assert.Single(Assert.Single(Registry.Current.Vips.Values).Egress!).From);
+
+        string NameOf(string key) => Registry.Current.Services.Values.Single(one => one.Name.EndsWith(key, StringComparison.Ordinal)).Name;
+    }
+
+    [Fact]
     public async Task Settings_come_from_x_overlaynet()
     {
         await Apply((await Import(Project("web: {x-overlaynet: {drain: 7s, serve-starting: false, allow-from: [10.0.0.0/8]}}",
