@@ -17,6 +17,12 @@ public sealed record EgressRule(string NetworkId, string From, string To)
     /// <summary>As a request has it.</summary>
     public string Spec(string network) => $"{network} {From} {To}";
 
+    /// <summary>Splits a <see cref="Spec"/>, and leaves its network as it is written.</summary>
+    /// <returns>Null: it does not have three words.</returns>
+    public static EgressRule? Read(string spec) =>
+        spec.ToLowerInvariant().Split(' ', StringSplitOptions.RemoveEmptyEntries) is [var network, var from, var to]
+            ? new(network, from, to) : null;
+
     /// <returns>The address that a floating VIP's rules use in a family; null: it has none.</returns>
     public static IPAddress? SourceOf(FloatingVip vip, AddressFamily family) => vip.Addresses
         .Select(text => IPAddress.Parse(text.Split('/')[0]))

@@ -106,6 +106,22 @@ internal static class FixedEgress
             exits.Select(one => Rule("fixed egress", e => e.MatchInputInterface(one.Link).Jump($"{one.Name}_{step}")));
     }
 
+    /// <summary>The conntrack entries that the host's table would drop for ever, because they translate to an earlier address.</summary>
+    /// <param name="linkHaving">The name of the host's link with an address.</param>
+    internal static List<TrackedFlow> StaleFlows(OverlayConfig config, IEnumerable<TrackedFlow> flows, Func<IPAddress, string?> linkHaving)
+    {
+        var exits = config.Networks.SelectMany(network => network.Exits, (network, exit) => (network, exit))
+            .ToLookup(one => TransitReconciler.OutsideExitName(config, one.network), one => one.exit);
+        return
+        [
+            .. from flow in flows
+               let host = TransitAddresses.OutsideOf(flow.Original.Source)
+               where host is not null && exits[linkHaving(host) ?? ""].Any(exit => !exit.Addresses.Contains(flow.Reply.Destination)
+                   && exit.Destinations.Any(range => range.Contains(flow.Original.Destination)))
+               select flow,
+        ];
+    }
+
     private static OwnedTable NetworkTable(EgressConfig egress, IReadOnlyList<EgressExit> exits)
     {
         PrefixSet excluded = new("excluded", egress.Excluded), own = new("exits", exits.SelectMany(exit => exit.Destinations)),

@@ -20,6 +20,7 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
     private (uint Generation, List<(NfFamily Family, FilterTable Table)> Tables)? _iptables;
     private readonly RuleClaim _claim = new();
     private bool _started;
+    private List<(string Network, IPAddress Source, IPNetwork Destination)> _exits = [];
 
     /// <summary>Deletes the rules of nodes that are not on this host, for a daemon that is not a member of a cluster.</summary>
     internal void RemoveStale(Reconciliation report, NetworkNamespace host) => host.Run(() =>
@@ -65,7 +66,10 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         // Without the table, forwarding would be on for everybody.
         else if (ApplyTable(report, nft,
             FixedEgress.AddToHost(replies.AddTo(new HostTable(config, links, forwarding, dockerBridges).Build()), config, replies.MarkOf)))
+        {
             Write(report, forwarding.Enable);
+            ForgetStaleEgress(report, config, links);
+        }
         RemoveStaleTables(report, nft, owner => owner != own && !IsPresent(owner, links));
         var transit = TransitReconciler.OutsidePrefix + own;
         ApplyIptables(report, host, nft, legacy,
@@ -85,6 +89,24 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
     });
 
     public void Dispose() => _claim.Dispose();
+
+    /// <summary>Only at the start and after a change, because a busy host has many flows.</summary>
+    private void ForgetStaleEgress(Reconciliation report, OverlayConfig config, HostLinks links)
+    {
+        var exits = (from network in config.Networks
+                     from exit in network.Exits
+                     from source in exit.Addresses
+                     from destination in exit.Destinations
+                     select (network.Name, source, destination)).ToList();
+        if (!report.DryRun && (!exits.Except(_exits).Any() || report.Try(Scope, "forget flows from an earlier egress address", Forget)))
+            _exits = exits;
+
+        void Forget()
+        {
+            using var conntrack = Conntrack.Open();
+            conntrack.Delete(FixedEgress.StaleFlows(config, conntrack.List(), address => links.Having(address)?.Name));
+        }
+    }
 
     private static HostLinks ReadLinks(NetlinkSocket route) => new(new RouteLinks(route).Dump(), new RouteAddresses(route).Dump());
 

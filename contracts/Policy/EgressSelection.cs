@@ -9,6 +9,9 @@ public static class EgressSelection
     public static IReadOnlyList<IPNetwork> Destinations(this EgressRule rule) =>
         PolicySyntax.RangeOf(rule.To) is { } range ? [range] : OutsideAddresses.Internet;
 
+    public static bool Overlaps(this EgressRule rule, EgressRule other) => rule.NetworkId == other.NetworkId
+        && rule.Destinations().Any(ours => other.Destinations().Any(theirs => Prefixes.Overlap(ours, theirs)));
+
     public static bool Selects(this EgressRule rule, IEnumerable<string> groups) =>
         rule.From == PolicyNames.Any || groups.Contains(rule.From);
 }

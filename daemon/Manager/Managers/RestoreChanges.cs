@@ -22,6 +22,10 @@ internal static class RestoreChanges
             ? "is kept for its running containers, but without published ports, external backends, exports or an exec check"
             : "is removed"),
         .. Of(Kinds.Vip, "floating VIP", present, backup, _ => "is removed"),
+        .. (from vip in present.Vips.Values
+            from rule in (vip.Egress ?? []).Except(backup.Vips.GetValueOrDefault(vip.Id)?.Egress ?? [])
+            select $"the egress rule '{rule.Spec(present.Networks.GetValueOrDefault(rule.NetworkId)?.Name ?? rule.NetworkId)}' of " +
+                $"floating VIP {vip.Name} is removed, so its traffic may leave from the nodes' addresses").Order(StringComparer.Ordinal),
     ];
 
     /// <summary>A host that is not in the cluster knows nothing to merge with.</summary>

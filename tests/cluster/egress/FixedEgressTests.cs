@@ -60,6 +60,9 @@ public sealed class FixedEgressTests : IDisposable
         Assert.All(_lab.Cluster.Nodes, node => Assert.Empty(node.CliJson("doctor", "--only=state", "--only=links", "--only=containers",
             "--only=routes", "--only=firewall")["findings"]!.AsArray()));
 
+        _lab.Do($"vip update --address 192.0.2.101/24 --address {Vip6}/64 partner");
+        Wait.Until("the open flow has the new address", () => Ask(old)[1] == "192.0.2.101");
+
         _lab.Do($"egress rm {Rule}");
         Assert.Equal((_lab.Two.Address, _lab.One.Address), (NextSource(), _lab.Ask(billing[0].Netns, Far)[1]));
 
@@ -142,6 +145,18 @@ public sealed class FixedEgressTests : IDisposable
             _lab.One.TryCli("attach", "--network", one.Item1, "--group", "billing", "--netns", one.Item2.NetnsPath).Error,
             StringComparison.Ordinal));
         Assert.Contains("egress.bypass", _lab.One.TryCli("doctor", "--json", "--only", "containers").Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Apply_warns_of_a_rule_that_selects_nothing()
+    {
+        Billing(_lab.One);
+        var file = $"{_lab.Cluster.Directory}/rules.yaml";
+        File.WriteAllText(file, "vips: {exit: {addresses: [192.0.2.102/24], vrid: 61, interface: eth0, " +
+            "egress: [app billing internet, app biling internet]}}\n");
+
+        Assert.Contains("nothing is in the group 'biling'", Assert.Single(_lab.One.Cli("apply", "-f", file).Error.Trim().Split('\n')),
+            StringComparison.Ordinal);
     }
 
     private BackgroundProcess BoundServer(string address) => ServeOnHost(_lab.Cluster.Outside, "out", "80", address);

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Balancing;
 using OverlayNet.TestHarness.Runtimes;
 
 namespace OverlayNet.RuntimeTests.Docker;
@@ -190,6 +191,28 @@ public sealed class ComposeUpTests(DockerCluster cluster) : IClassFixture<Docker
         Run("overlaynet compose -p twin down").Succeeded();
 
         Assert.Equal(["web node1", "web node2"], Running());
+    }
+
+    [Fact]
+    public void A_renamed_service_keeps_its_egress_rule_until_its_old_container_is_gone()
+    {
+        using var log = new SourceLog(cluster.Cluster);
+        foreach (var key in new[] { "pay", "billing" })
+        {
+            Project("renamed", $$"""
+                {{key}}:
+                  <<: *box
+                  expose: ['80']
+                  command: [sh, -c, "sleep 2; httpd; while :; do tftp -g -r {{key}} -l x {{SourceLog.Address}} {{SourceLog.Port}} &
+                    sleep 0.2; kill $$!; done"]
+                """, "x-overlaynet: {vips: {renamed: {addresses: [192.0.2.120/24], vrid: 120, interface: eth0, " +
+                $"egress: [default {key} internet]}}}}}}");
+            Up("");
+            Wait.Until("it sends", () => log.SourcesOf(key).Any());
+        }
+
+        Assert.Equal(["192.0.2.120", "192.0.2.120"], log.SourcesOf("pay").Concat(log.SourcesOf("billing")));
+        Assert.DoesNotContain(" pay ", cluster.Manager.Cli("egress", "ls").Output, StringComparison.Ordinal);
     }
 
     private void Project(string name, string services, string rest = "")

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
+using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -42,12 +43,12 @@ internal static class EgressCommands
                    select $"{network} {source} {destination}",
             ];
             var body = await api.SendAsync(VipsApi.ChangeEgress.For(parsed.GetValue(vip)!), change(rules), cancellation);
-            foreach (var reference in parsed.GetValue(networks)!)
-            {
-                var network = await api.CallAsync(NetworksApi.Show.For(reference), cancellation);
-                await PolicyPreview.WarnOfEmptyGroupsAsync(parsed, api, network, change(rules).Add is null ? [] : groups, cancellation);
-                await PolicyPreview.AwaitNodesAsync(parsed, api, network, cancellation);
-            }
+            if (change(rules).Add is not null)
+                await PolicyPreview.WarnOfEmptyGroupsAsync(parsed.InvocationConfiguration.Error, api,
+                    [ApiClient.Parse(body, VipsApi.ChangeEgress.Response!).Name], cancellation);
+            foreach (var network in parsed.GetValue(networks)!)
+                await PolicyPreview.AwaitNodesAsync(parsed, api, await api.CallAsync(NetworksApi.Show.For(network), cancellation),
+                    cancellation);
             shell.WriteId(parsed, body, VipsApi.ChangeEgress.Response!, changed => changed.Name);
         });
         return command;

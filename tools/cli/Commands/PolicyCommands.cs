@@ -83,8 +83,8 @@ internal static class PolicyCommands
             var network = await api.CallAsync(NetworksApi.Show.For(parsed.GetValue(reference)!), cancellation);
             var after = PolicyPreview.Apply(network, change);
             var added = PolicyRules.Of(PolicyPreview.Apply(network with { Policy = null }, change with { Remove = null }));
-            await PolicyPreview.WarnOfEmptyGroupsAsync(parsed, api, network,
-                added.All.SelectMany(rule => new[] { rule.From, rule.To }).Concat(added.GroupsWithModes), cancellation);
+            PolicyPreview.WarnOfEmptyGroups(error, await api.CallAsync(ClusterApi.Snapshot, cancellation), network,
+                added.All.SelectMany(rule => new[] { rule.From, rule.To }).Concat(added.GroupsWithModes));
             if (canBreak && !await PolicyPreview.ConfirmAsync(shell, parsed, api, network, after, parsed.GetValue(force),
                 parsed.GetValue(dryRun), since.ValueIn(parsed), cancellation))
                 return;

@@ -13,7 +13,7 @@ namespace OverlayNet.Tools.Projects;
 internal sealed class ProjectObjects(ApiClient api, ClusterFile file, ExistingCluster cluster, IReadOnlySet<string> tied,
     TextWriter warnings)
 {
-    private List<ObjectChange> _applied = [];
+    private List<ObjectChange> _planned = [], _applied = [];
 
     private ApplyRequest Final => new() { Set = file.Set, Objects = [.. file.Objects.Select(item => item.Wanted)] };
 
@@ -24,13 +24,23 @@ internal sealed class ProjectObjects(ApiClient api, ClusterFile file, ExistingCl
             && cluster.Services.FirstOrDefault(one => one.Network == service.Network && one.Service.Name == service.Name)
                 .Service is { } before
                 ? new WantedObject { Service = service with { Nodes = before.Nodes?.Union(nodes).ToList() } }
+                : wanted.Vip is { Egress: { } rules } vip ? new() { Vip = vip with { Egress = [.. rules.Union(LeavingRules(vip))] } }
                 : wanted),
     };
+
+    /// <summary>Egress rules that old containers may need, as after a rename, unless another floating VIP takes them over.</summary>
+    private IEnumerable<string> LeavingRules(VipCreateRequest vip)
+    {
+        var others = Final.Objects.Where(other => other.Vip?.Name != vip.Name).SelectMany(other => other.Vip?.Egress ?? []).ToList();
+        return _planned.Where(change => change.Name == vip.Name).SelectMany(change => change.Before?.Vip?.Egress ?? [])
+            .Where(old => !others.Exists(other => EgressRule.Read(other)!.Overlaps(EgressRule.Read(old)!)));
+    }
 
     /// <returns>The changes, and what the manager has against them.</returns>
     public async Task<(List<ObjectChange> Changes, List<string> Left, List<Problem> Problems)> PlanAsync(CancellationToken cancellation)
     {
         var report = await SendAsync(Final with { DryRun = true }, cancellation);
+        _planned = report.Changes;
         return (report.Changes, report.Left, report.Problems.ConvertAll(problem =>
             new Problem(ClusterFile.PlaceOf(file.Objects[problem.Object ?? 0], problem.Error), problem.Error.Message, problem.Error.Remedy
                 ?? "")));
@@ -44,6 +54,7 @@ internal sealed class ProjectObjects(ApiClient api, ClusterFile file, ExistingCl
         if (await SendAsync(Final with { Prune = prune }, cancellation) is var pruned && pruned.Problems is [var obstacle, ..])
             warnings.WriteLine($"warning: what the project no longer has was not removed: {obstacle.Error.Message}");
         Require(pruned.Problems.Count > 0 ? await SendAsync(Final, cancellation) : pruned);
+        await Commands.PolicyPreview.WarnOfEmptyGroupsAsync(warnings, api, Final, cancellation);
     }
 
     /// <summary>Gives services their previous settings.</summary>

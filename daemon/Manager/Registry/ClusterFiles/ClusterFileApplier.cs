@@ -10,7 +10,7 @@ namespace OverlayNet.Daemon.Registry;
 /// </summary>
 internal static class ClusterFileApplier
 {
-    private sealed record Planned(ObjectStep Step, ObjectChange Change);
+    private sealed record Planned(ObjectStep Step, List<ObjectChange> Changes);
 
     public static async Task<ApplyReport> RunAsync(
         ClusterRegistry registry, ApplyRequest request, string by,
@@ -53,10 +53,11 @@ internal static class ClusterFileApplier
             Revision = revision,
             Stale = isStale ? true : null,
             Unchanged = unchanged,
-            Changes = [.. plan.Select(planned => planned.Change)],
+            Changes = [.. plan.SelectMany(planned => planned.Changes)],
             Left = request.Prune ? [] : [.. removals.Select(step => $"{step.Kind} {step.Name}")],
             Unowned = request is { Prune: true, Merge: null }
-                ? [.. described.Where(step => step.Find(dryRun.Current) is { Set: null }).Select(step => $"{step.Kind} {step.Name}")]
+                ? [.. described.Where(step => step.Parts is [_] && step.Find(dryRun.Current) is { Set: null })
+                    .Select(step => $"{step.Kind} {step.Name}")]
                 : [],
             Problems = problems,
         };
@@ -73,7 +74,7 @@ internal static class ClusterFileApplier
     private static async Task<(List<Planned> Plan, int Unchanged, List<ApplyProblem> Problems)> TryAsync(
         ClusterRegistry dryRun, List<ObjectStep> steps, ReviewedRevision? reviewed, string by, CancellationToken cancel)
     {
-        var (plan, unchanged) = (new List<Planned>(), 0);
+        var (plan, same) = (new List<Planned>(), new List<ObjectStep>());
         var changed = new List<(ObjectStep Step, ErrorBody Error)>();
         var (start, waits, queue) = (dryRun.Current, new Dictionary<ObjectStep, int>(), new StepQueue(steps));
         while (true)
@@ -82,40 +83,56 @@ internal static class ClusterFileApplier
             queue.StartRound();
             while (queue.Next() is { } step)
             {
-                var before = step.Find(dryRun.Current);
-                try
-                {
-                    await step.Change(dryRun, null, cancel);
-                }
-                catch (RegistryException e)
-                {
-                    queue.Defer(step, WithTwoStepRemedy(e.Error, start), e.Holder);
-                    continue;
-                }
-                isStuck = false;
-                if (before is not null)
-                    queue.Wake(before.Key);
-                var after = step.Find(dryRun.Current);
-                if (IsSame(before?.Object, after?.Object) && before?.Set == after?.Set)
-                    unchanged++;
-                else if (reviewed?.Conflict(step, before, after) is { } conflict)
-                    changed.Add((step, conflict));
+                if (await TryStepAsync(step) is { } refusal)
+                    queue.Defer(step, WithTwoStepRemedy(refusal.Error, start), refusal.Holder);
                 else
-                    plan.Add(new Planned(step, ChangeOf(step, before, after) with { WaitSeconds = waits.GetValueOrDefault(step) }));
+                    isStuck = false;
             }
             if (!isStuck)
                 continue;
-            var refused = queue.Refused;
-            if (await TrySwapsAsync(dryRun, refused, reviewed?.Revision, by, cancel) is { Count: > 0 } swapped)
+            var (refused, swapped) = (queue.Refused, new HashSet<int?>());
+            foreach (var swap in PortSwaps.Steps(dryRun.Current, refused, by))
             {
-                plan.AddRange(swapped);
-                var done = swapped.Select(planned => planned.Step.Object).ToHashSet();
-                queue = new([.. refused.Select(refusal => refusal.Step).Where(step => !done.Contains(step.Object))]);
+                if (await TryStepAsync(swap) is null)
+                    swapped.UnionWith(swap.Parts.Select(part => part.Object));
+            }
+            if (swapped.Count > 0)
+            {
+                queue = new([.. refused.Select(refusal => refusal.Step).Where(step => !swapped.Contains(step.Object))]);
             }
             else if (!await SkipQuarantinesAsync(dryRun, refused, waits, cancel))
             {
-                return (plan, unchanged, Problems([.. changed, .. refused]));
+                var planned = plan.SelectMany(one => one.Step.Parts).Select(part => part.Identity).ToHashSet();
+                return (plan, same.Count(step => !planned.Contains(step.Identity)), Problems([.. changed, .. refused]));
             }
+        }
+
+        async Task<RegistryException?> TryStepAsync(ObjectStep step)
+        {
+            var (was, changes) = (step.Parts.ConvertAll(part => part.Find(dryRun.Current)), new List<ObjectChange>());
+            try
+            {
+                await step.Change(dryRun, null, cancel);
+            }
+            catch (RegistryException e)
+            {
+                return e;
+            }
+            foreach (var (part, before) in step.Parts.Zip(was))
+            {
+                if (before is not null)
+                    queue.Wake(before.Key);
+                var after = part.Find(dryRun.Current);
+                if (IsSame(before?.Object, after?.Object) && before?.Set == after?.Set)
+                    same.AddRange(ReferenceEquals(part, step) ? [part] : []);
+                else if (reviewed?.Conflict(part, before, after) is { } conflict)
+                    changed.Add((part, conflict));
+                else
+                    changes.Add(ChangeOf(part, before, after) with { WaitSeconds = waits.GetValueOrDefault(step) });
+            }
+            if (changes.Count > 0)
+                plan.Add(new Planned(step, changes));
+            return null;
         }
     }
 
@@ -146,41 +163,6 @@ internal static class ClusterFileApplier
             }
             : error;
 
-    /// <summary>Services that each want a port of another are updated in one transaction, which the first one's step makes.</summary>
-    /// <returns>Empty: that does not help.</returns>
-    private static async Task<List<Planned>> TrySwapsAsync(
-        ClusterRegistry dryRun, List<(ObjectStep Step, ErrorBody Error)> refused, long? asOf, string by, CancellationToken cancel)
-    {
-        var (before, swapped) = (dryRun.Current, new List<Planned>());
-        var steps = refused.Where(one => one.Error.Code == PublishingChecks.PortTaken && one.Step.Update?.Invoke(before) is not null);
-        foreach (var group in PortSwaps.Groups(before, steps.Select(one => one.Step)))
-            swapped.AddRange(await TrySwapAsync(dryRun, group, asOf, by, cancel));
-        return swapped;
-    }
-
-    private static async Task<List<Planned>> TrySwapAsync(
-        ClusterRegistry dryRun, List<ObjectStep> steps, long? asOf, string by, CancellationToken cancel)
-    {
-        var before = dryRun.Current;
-        var updates = steps.ConvertAll(step => step.Update!(before)!.Value);
-        try
-        {
-            await dryRun.Services.UpdateTogetherAsync(updates, by, cancel, asOf);
-        }
-        catch (RegistryException)
-        {
-            return [];
-        }
-        return steps.ConvertAll(step => new Planned(
-            step with
-            {
-                Change = (registry, revision, token) => ReferenceEquals(step, steps[0])
-                    ? registry.Services.UpdateTogetherAsync(updates, by, token, revision)
-                    : Task.FromResult(registry.Current.Revision),
-            },
-            ChangeOf(step, step.Find(before), step.Find(dryRun.Current))));
-    }
-
     private static ObjectChange ChangeOf(ObjectStep step, FoundObject? before, FoundObject? after) => new()
     {
         Kind = step.Kind,
@@ -208,23 +190,22 @@ internal static class ClusterFileApplier
         CancellationToken cancel)
     {
         var done = new List<ObjectChange>();
-        var groups = new Dictionary<string, long>();
+        // What we have written ourselves is no news. Floating VIPs of one group are changed with each other.
+        var written = new Dictionary<object, long>();
         ErrorBody? stopped = null;
-        foreach (var (step, change) in plan)
+        foreach (var (step, changes) in plan)
         {
             try
             {
                 cancel.ThrowIfCancellationRequested();
-                if ((step.Find(registry.Current) is null) != (change.Before is null))
+                if (changes is [var change] && step.Parts is [_] && (step.Find(registry.Current) is null) != (change.Before is null))
                     throw Refuse.Conflict("changed-meanwhile", step.Kind, step.Name,
                         $"the object was {(change.Before is null ? "created" : "removed")} by someone else while this command was running",
                         "review the changes with --dry-run, then repeat the command");
-                // VIPs of one group are changed with each other: what we have written ourselves is no news.
-                var asOf = step.Group is { } name ? groups.GetValueOrDefault(name, report.Revision) : report.Revision;
-                var revision = await ChangeAsync(registry, step, asOf, cancel);
-                if (step.Group is { } group)
-                    groups[group] = revision;
-                done.Add(change with { Done = true });
+                var keys = step.Parts.ConvertAll(part => part.Group ?? (object)part.Identity);
+                var revision = await ChangeAsync(registry, step, keys.Max(key => written.GetValueOrDefault(key, report.Revision)), cancel);
+                keys.ForEach(key => written[key] = revision);
+                done.AddRange(changes.Select(one => one with { Done = true }));
             }
             catch (RegistryException e)
             {
@@ -232,7 +213,7 @@ internal static class ClusterFileApplier
                 break;
             }
         }
-        return report with { Changes = [.. done, .. plan.Skip(done.Count).Select(planned => planned.Change)], Stopped = stopped };
+        return report with { Changes = [.. done, .. report.Changes.Skip(done.Count)], Stopped = stopped };
     }
 
     private static async Task<long> ChangeAsync(ClusterRegistry registry, ObjectStep step, long asOf, CancellationToken cancel)

@@ -20,6 +20,16 @@ internal sealed record ObjectStep(
 
     /// <summary>For a service: its id and its update, if a registry has it.</summary>
     public Func<Snapshot, (string Id, ServiceSpec Spec)?>? Update { get; init; }
+
+    /// <summary>For a step that changes several objects in one transaction: the steps that find them.</summary>
+    private List<ObjectStep>? Joined { get; init; }
+
+    public List<ObjectStep> Parts => Joined ?? [this];
+
+    public (string Kind, string? Network, string Name) Identity => (Kind, Network, Name);
+
+    public static ObjectStep Join(List<ObjectStep> parts, Func<ClusterRegistry, long?, CancellationToken, Task<long>> change) =>
+        parts[0] with { Joined = parts, Change = change };
 }
 
 /// <summary>The steps of a request, in the order in which nothing is used before it is there or gone while it is in use.</summary>
@@ -40,12 +50,36 @@ internal sealed class ObjectSteps(ApplyRequest request, Snapshot start, string b
     private Dictionary<string, FloatingVip> Renames => field ??= !request.Prune ? [] : Predecessors.Find(
         request.Objects.Select(item => item.Vip).OfType<VipCreateRequest>().Where(vip => Vip(start, vip.Name) is null));
 
-    public List<ObjectStep> Make() =>
-    [
-        .. request.Objects.Select((item, place) => item.Network is { } network ? Make(network, place) : null).OfType<ObjectStep>(),
-        .. request.Objects.Select((item, place) => item.Service is { } service ? Make(service, place) : null).OfType<ObjectStep>(),
-        .. request.Objects.Select((item, place) => item.Vip is { } vip ? Make(vip, place) : null).OfType<ObjectStep>(),
-    ];
+    public List<ObjectStep> Make()
+    {
+        var moving = MovingEgress();
+        var vips = request.Objects.Select((item, place) => item.Vip is not { } vip ? null
+            : Make(moving.Contains(vip) ? vip with { Egress = null } : vip, place)).OfType<ObjectStep>().ToList();
+        return
+        [
+            .. request.Objects.Select((item, place) => item.Network is { } network ? Make(network, place) : null).OfType<ObjectStep>(),
+            .. request.Objects.Select((item, place) => item.Service is { } service ? Make(service, place) : null).OfType<ObjectStep>(),
+            .. vips,
+            .. moving is [] ? [] : (ObjectStep[])[ObjectStep.Join(vips.FindAll(step => moving.Exists(vip => vip.Name == step.Name)),
+                (registry, asOf, cancel) => registry.Vips.ReplaceEgressAsync(moving, by, asOf, cancel))],
+        ];
+    }
+
+    /// <summary>
+    /// The floating VIPs whose egress rules change together, because one may take over what another loses. Between two steps, that
+    /// traffic would leave from the nodes' addresses.
+    /// </summary>
+    private List<VipCreateRequest> MovingEgress()
+    {
+        var changing = (
+            from wanted in request.Objects.Select(item => item.Vip)
+            where wanted?.Egress is not null
+            let stored = Renames.GetValueOrDefault(wanted.Name) ?? Vip(start, wanted.Name)
+            let before = (stored is null ? null : VipEgress.Specs(start, stored)) ?? []
+            where !before.ToHashSet().SetEquals(wanted.Egress!)
+            select (Wanted: wanted, Loses: before.Except(wanted.Egress!).Any())).ToList();
+        return changing.Count > 1 && changing.Exists(one => one.Loses) ? changing.ConvertAll(one => one.Wanted) : [];
+    }
 
     /// <summary>What earlier requests of the same set made and this one does not name, last made first.</summary>
     public List<ObjectStep> Remove()

@@ -45,6 +45,25 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         return written;
     }
 
+    /// <summary>Gives several floating VIPs their egress rules in one transaction.</summary>
+    internal async Task<long> ReplaceEgressAsync(List<VipCreateRequest> wanted, string by, long? asOf, CancellationToken cancel)
+    {
+        var written = await core.WriteAsync(draft =>
+        {
+            var vips = VipEgress.Plan(draft, wanted.ConvertAll(one =>
+                (draft.Require(Kinds.Vip, Resolve.Vip(draft.Snapshot, one.Name).Id, one.Name, asOf), one.Egress)));
+            foreach (var vip in vips)
+            {
+                NewCapabilities.Require(draft.Snapshot, vip);
+                draft.Put(vip);
+            }
+            return vips;
+        }, cancel);
+        foreach (var one in wanted)
+            core.Record(Kinds.Vip, "egress", one.Name, by, written.Revision, Names.Some(one.Egress!));
+        return written.Revision;
+    }
+
     /// <summary>Updates a floating VIP and gives it another name. It keeps its id, and so its lease and its holder.</summary>
     internal async Task<Written<FloatingVip>> RenameAsync(FloatingVip vip, VipCreateRequest wanted, string by, long? asOf,
         CancellationToken cancel)
@@ -87,7 +106,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         if (NewCapabilities.HasNewPorts(vip))
             NewCapabilities.RequireFeature(snapshot, NewCapabilities.PublishingFeature, "ports", "use single ports of one --service");
         vip = VipPrograms.ResolveNodes(snapshot, VipMembers.Apply(snapshot, vip, spec, isNew), start);
-        vip = VipEgress.Plan(draft, vip, spec.Egress);
+        vip = VipEgress.Plan(draft, [(vip, spec.Egress)])[0];
         NewCapabilities.Require(snapshot, vip);
         if ((spec.Service ?? vip.ServiceId) is { Length: > 0 } service && (spec.Service ?? (object?)spec.Ports) is not null)
             vip = vip with { ServiceId = Resolve.Service(snapshot, service, spec.Network is "" ? null : spec.Network).Id };

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Daemon.Registry;
@@ -76,6 +77,43 @@ public sealed class EgressTests : IAsyncLifetime
         await AssertRefusedAsync("earlier release", AddAsync("two", "app any 10.9.0.0/16"));
         await AssertRefusedAsync("earlier release", _fixture.EndpointAsync("late", "app", node: 2));
         await AssertRefusedAsync("node 'n2'", _fixture.Registry.Networks.UpdateAsync("app", new NetworkUpdateRequest { Multicast = true }));
+    }
+
+    [Theory]
+    [InlineData("two", true)]
+    [InlineData("two", false)]
+    [InlineData("new", true)]
+    public async Task A_file_moves_a_rule_to_another_floating_VIP_in_one_transaction(string heir, bool isHeirFirst)
+    {
+        var (registry, network) = (_fixture.Registry, _fixture.Registry.Current.Networks.Values.Single(one => one.Name == "app"));
+        var all = WantedObjects.All(registry.Current).Select(item => item.Vip).OfType<VipCreateRequest>().ToList();
+        List<VipCreateRequest> vips =
+        [
+            all.Single(vip => vip.Name == "one") with { Egress = [], Labels = new() { ["changed"] = "too" } },
+            (all.Find(vip => vip.Name == heir) ?? new() { Name = heir, Vrid = 9, Interface = "eth0", Addresses = ["192.0.2.109/24"] })
+                with { Egress = ["app billing 198.51.100.0/25"] },
+        ];
+        if (isHeirFirst)
+            vips.Reverse();
+        var request = new ApplyRequest { Objects = vips.ConvertAll(vip => new WantedObject { Vip = vip }) };
+
+        var report = await ClusterFileApplier.RunAsync(registry, request, "test", (_, _) => { }, default);
+
+        Assert.Equal((0, null, 0), (report.Problems.Count, report.Stopped, report.Unchanged));
+        Assert.Equal(heir, Assert.Single(registry.Current.EgressOf(network.Id)).Vip.Name);
+        Assert.Single(registry.Current.Vips.Values.Where(vip => vip.Name == "one" || vip.Name == heir)
+            .Select(vip => registry.Replica.State.Key(Kinds.Vip.Key(vip.Id)).Mod).Distinct());
+        Assert.Empty((await ClusterFileApplier.RunAsync(registry, request, "test", (_, _) => { }, default)).Changes);
+    }
+
+    [Fact]
+    public async Task A_restore_names_the_rules_that_it_removes()
+    {
+        var backup = _fixture.Registry.Current;
+        await AddAsync("one", "app any 10.9.0.0/16");
+
+        Assert.StartsWith("the egress rule 'app any 10.9.0.0/16' of floating VIP one is removed",
+            Assert.Single(RestoreChanges.OfObjects(_fixture.Registry.Current, backup), line => line.Contains("egress rule")));
     }
 
     private static async Task AssertRefusedAsync(string reason, Task change) =>
