@@ -87,7 +87,7 @@ internal static class ApplyCommand
             if (report.Stale == true)
                 parsed.InvocationConfiguration.Error.WriteLine("warning: the manager has no quorum, so this plan may be stale");
             if (!request.DryRun)
-                await PolicyPreview.WarnOfEmptyGroupsAsync(parsed.InvocationConfiguration.Error, api, request, cancellation);
+                await EmptyGroups.WarnAsync(parsed.InvocationConfiguration.Error, api, request, cancellation);
             var changes = report.Changes.Where(change => change.Done || request.DryRun);
             foreach (var warning in changes.Select(ServiceWarnings.Of).OfType<string>())
                 parsed.InvocationConfiguration.Error.WriteLine($"warning: {warning}");

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -44,7 +45,7 @@ internal static class EgressCommands
             ];
             var body = await api.SendAsync(VipsApi.ChangeEgress.For(parsed.GetValue(vip)!), change(rules), cancellation);
             if (change(rules).Add is not null)
-                await PolicyPreview.WarnOfEmptyGroupsAsync(parsed.InvocationConfiguration.Error, api,
+                await EmptyGroups.WarnAsync(parsed.InvocationConfiguration.Error, api,
                     [ApiClient.Parse(body, VipsApi.ChangeEgress.Response!).Name], cancellation);
             foreach (var network in parsed.GetValue(networks)!)
                 await PolicyPreview.AwaitNodesAsync(parsed, api, await api.CallAsync(NetworksApi.Show.For(network), cancellation),

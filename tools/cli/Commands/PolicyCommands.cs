@@ -2,6 +2,7 @@ using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -83,7 +84,7 @@ internal static class PolicyCommands
             var network = await api.CallAsync(NetworksApi.Show.For(parsed.GetValue(reference)!), cancellation);
             var after = PolicyPreview.Apply(network, change);
             var added = PolicyRules.Of(PolicyPreview.Apply(network with { Policy = null }, change with { Remove = null }));
-            PolicyPreview.WarnOfEmptyGroups(error, await api.CallAsync(ClusterApi.Snapshot, cancellation), network,
+            EmptyGroups.Warn(error, await api.CallAsync(ClusterApi.Snapshot, cancellation), network,
                 added.All.SelectMany(rule => new[] { rule.From, rule.To }).Concat(added.GroupsWithModes));
             if (canBreak && !await PolicyPreview.ConfirmAsync(shell, parsed, api, network, after, parsed.GetValue(force),
                 parsed.GetValue(dryRun), since.ValueIn(parsed), cancellation))

@@ -44,34 +44,6 @@ internal static class PolicyPreview
             "it is not known which flows this would refuse, so nothing was changed", "wait until every node answers, or add --force");
     }
 
-    /// <summary>A name need not exist yet, but a misspelt one would silently have no effect.</summary>
-    public static void WarnOfEmptyGroups(TextWriter warnings, RegistrySnapshot snapshot, Network network, IEnumerable<string> names)
-    {
-        var parties = PolicyParties.Of(snapshot, network);
-        foreach (var group in names.Select(name => name.Split('/')[0].ToLowerInvariant()).Where(PolicyNames.IsGroup)
-            .Except(parties.Containers.SelectMany(one => one.Party.Names))
-            .Except(parties.Services.Select(one => PolicyNames.GroupFor(one.Service.Name))))
-            warnings.WriteLine($"overlaynet: warning: nothing is in the group '{group}' now; " +
-                "rules name services and groups, not host names");
-    }
-
-    /// <summary>The same for the egress rules of these floating VIPs.</summary>
-    public static async Task WarnOfEmptyGroupsAsync(TextWriter warnings, ApiClient api, List<string> vips, CancellationToken cancellation)
-    {
-        if (vips is [])
-            return;
-        var snapshot = await api.CallAsync(ClusterApi.Snapshot, cancellation);
-        var rules = snapshot.Vips.Where(vip => vips.Contains(vip.Name)).SelectMany(vip => vip.Egress ?? [])
-            .ToLookup(rule => rule.NetworkId, rule => rule.From);
-        foreach (var network in snapshot.Networks.Where(network => rules.Contains(network.Id)))
-            WarnOfEmptyGroups(warnings, snapshot, network, rules[network.Id]);
-    }
-
-    /// <summary>The same after a file has been applied.</summary>
-    public static Task WarnOfEmptyGroupsAsync(TextWriter warnings, ApiClient api, ApplyRequest request, CancellationToken cancellation) =>
-        WarnOfEmptyGroupsAsync(warnings, api,
-            [.. request.Objects.Where(item => item.Vip?.Egress is [_, ..]).Select(item => item.Vip!.Name)], cancellation);
-
     /// <summary>Waits until the network's nodes have applied the registry, and warns about those that take too long.</summary>
     public static async Task AwaitNodesAsync(ParseResult parsed, ApiClient api, Network network, CancellationToken cancellation)
     {

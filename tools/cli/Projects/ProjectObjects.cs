@@ -54,7 +54,7 @@ internal sealed class ProjectObjects(ApiClient api, ClusterFile file, ExistingCl
         if (await SendAsync(Final with { Prune = prune }, cancellation) is var pruned && pruned.Problems is [var obstacle, ..])
             warnings.WriteLine($"warning: what the project no longer has was not removed: {obstacle.Error.Message}");
         Require(pruned.Problems.Count > 0 ? await SendAsync(Final, cancellation) : pruned);
-        await Commands.PolicyPreview.WarnOfEmptyGroupsAsync(warnings, api, Final, cancellation);
+        await EmptyGroups.WarnAsync(warnings, api, Final, cancellation);
     }
 
     /// <summary>Gives services their previous settings.</summary>
