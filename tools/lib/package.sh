@@ -1,10 +1,11 @@
 # shellcheck shell=bash
-# What tools/build-deb and tools/build-rpm share. Source it in the tree's root, then call prepare_package with the command line.
+# What tools/build-deb, build-rpm and release share. Source it in the tree's root, then call prepare_package with the command line.
 # That sets version, arch (amd64 or arm64), machine (x86_64 or aarch64), output, work, and root, which holds the files to install.
 
 . tools/lib/dotnet.sh
 
 die() { echo "${0##*/}: $1" >&2; [ -z "${2:-}" ] || echo "remedy: $2" >&2; exit "${3:-1}"; }
+usage() { sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "tools/${0##*/}"; exit 0; }
 
 # require PROGRAM LIST: installs that list of tools/install-packages if the program is missing.
 require() {
@@ -21,7 +22,7 @@ parse_arguments() {
                 [ -n "${2:-}" ] || die "$1 needs a value" "see --help" 2
                 printf -v "${1#--}" %s "$2"
                 shift 2 ;;
-            -h | --help) sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "tools/${0##*/}"; exit 0 ;;
+            -h | --help) usage ;;
             *) die "unknown argument '$1'" "see --help" 2 ;;
         esac
     done
@@ -108,7 +109,7 @@ stage_documentation() {
     run_program overlaynet manual | gzip -9n >"$share/man/man1/overlaynet.1.gz"
     tools/packaging/daemon-manual 8 <"$work/help" | gzip -9n >"$share/man/man8/overlaynetd.8.gz"
     tools/packaging/daemon-manual 5 <"$work/help" | gzip -9n >"$share/man/man5/overlaynetd.yaml.5.gz"
-    install -D -m 0644 LICENSE "$doc/copyright"
+    tools/packaging/licenses "$doc"
     install -m 0644 tools/monitoring/* "$doc/"
     (cd docs && find . -type f ! -path ./examples/compose.yaml -exec install -D -m 0644 {} "$doc/{}" \;)
 }

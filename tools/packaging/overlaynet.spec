@@ -10,7 +10,7 @@ Name: overlaynet
 Version: %{package_version}
 Release: %{package_release}
 Summary: Overlay networks, names and virtual IPs for containers
-License: Apache-2.0
+License: Apache-2.0 AND MIT AND BSD-3-Clause AND (BSD-3-Clause OR GPL-2.0-only)
 # rpmbuild adds the libraries that the programs link to. OpenSSL and libpcap are loaded at run time.
 Requires: libssl.so.3()(64bit), (iproute or iproute2), util-linux
 Requires(pre,post,preun,postun): coreutils, grep

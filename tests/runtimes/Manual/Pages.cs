@@ -64,7 +64,10 @@ internal static class Pages
     /// <summary>The first page forms the cluster.</summary>
     public static PageNotes[] Hosts { get; } =
     [
-        new("docs/start/install.md") { Untyped = [("build-deb", "README has it too: SourceTests")] },
+        new("docs/start/install.md")
+        {
+            Untyped = [("build-deb", "README has it too: SourceTests"), ("install.sh", "takes a web server: ReleaseTests")],
+        },
         new("docs/operate/upgrade.md") { Before = Served },
         new("docs/reference/package.md") { Untyped = [("docker compose", "takes Docker: DockerfileTests")] },
         new("docs/reference/networks.md")
