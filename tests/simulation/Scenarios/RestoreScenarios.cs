@@ -28,6 +28,24 @@ internal static class RestoreScenarios
         s.Expect(hasLater());
     }
 
+    [Cluster(1, 1)]
+    public static async Task A_restore_keeps_the_addresses_of_a_node_that_has_long_been_cut_off(Script s)
+    {
+        await s.CreateNetworkAsync(s[1]);
+        await s.DoAsync(s.Commands.StartContainerAsync(s[1], "early"));
+        await s.DoAsync(s.Commands.StartContainerAsync(s[2], "first"));
+        await s.DoAsync(s.Commands.BackupAsync(s[1]));
+        await s.DoAsync(s.Commands.StartContainerAsync(s[2], "far"));
+        s.Faults.ClosePorts(s[2], ApiPort);
+        await s.UntilAsync(() => s.Registry.Nodes.Values.Any(node => node.State != NodeState.Ready));
+
+        await s.DoAsync(s.RestoreAsync(s[1]));
+
+        await s.WaitAsync(5);
+        await s.RefusedAsync(s.Commands.StartContainerAsync(s[1], "near"), "node2");
+        await s.ConvergeAsync();
+    }
+
     [Cluster(3, 0)]
     public static async Task A_member_that_exits_right_after_a_change_counts_as_newer(Script s)
     {

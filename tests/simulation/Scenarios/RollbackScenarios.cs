@@ -99,6 +99,24 @@ internal static class RollbackScenarios
         await s.ConvergeAsync();
     }
 
+    [Cluster(1, 2)]
+    public static async Task A_first_manager_that_was_rolled_back_to_SQLite_offers_what_it_accepted_alone(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.SetRoleAsync(s[1], s[2], NodeRole.Manager);
+        await s.SetRoleAsync(s[1], s[3], NodeRole.Manager);
+        s.Faults.ClosePorts(s[1], ApiPort, EtcdClientPort, EtcdPeerPort);
+        s.Faults.RollBack(s[1]);
+        await s.WaitAsync(10);
+        var hasOwn = await s.CreateNetworkAsync(s[1]);
+
+        s.Faults.Heal();
+
+        await s.ChooseAsync(s[2], take: s[1]);
+        await s.ConvergeAsync();
+        s.Expect(hasOwn());
+    }
+
     [Cluster(3, 1)]
     public static async Task A_member_that_missed_the_rollback_of_the_majority_is_rebuilt(Script s)
     {
