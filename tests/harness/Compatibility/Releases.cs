@@ -24,7 +24,9 @@ public static class Releases
         if (All.Skip(1).Any(release => commit.StartsWith(release, StringComparison.Ordinal)))
         {
             var package = Commands.Run(TimeSpan.FromMinutes(14), Path.Combine(Tree.Root, "tools/lib/released-package"), commit);
-            Commands.Run("dpkg-deb", "--extract", package.Succeeded().Text, tree).Succeeded();
+            // Once, because other tests may be running these programs.
+            Commands.Run("flock", tree, "sh", "-ec", "[ -e $1/extracted ] || { dpkg-deb --extract $0 $1; touch $1/extracted; }",
+                package.Succeeded().Text, tree).Succeeded();
             return Path.Combine(tree, "usr/lib/overlaynet");
         }
         Commands.Run("bash", "-c", "git -C \"$0\" archive $1 | tar -xC $2", Tree.Root, commit, tree).Succeeded();
