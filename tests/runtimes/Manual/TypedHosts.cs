@@ -34,6 +34,7 @@ internal sealed class TypedHosts : IDisposable
         [ ! -s jobs ] || kill $(cat jobs)
         rm -f jobs
         until [ -z "$(overlaynet network ls --quiet)" ]; do
+            overlaynet vip ls --quiet | xargs --no-run-if-empty -n 1 overlaynet vip update --egress ''
             for kind in vip endpoint service network; do overlaynet $kind ls --quiet | xargs --no-run-if-empty -n 1 overlaynet $kind rm; done
         done
         ip netns ls | grep -v '^on-' | cut -d' ' -f1 | xargs --no-run-if-empty -n 1 ip netns del
