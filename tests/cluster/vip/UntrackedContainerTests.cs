@@ -161,9 +161,16 @@ public sealed class UntrackedContainerTests : IDisposable
         _lab.Two.Start();
         Wait.Until("the daemon has applied the service", () => _lab.Two.Status()["services"]!.AsArray().Count > 0);
 
-        Commands.AsRootIn(_client.Netns, "nft", "flush", "map", "ip", table, "servers").Succeeded();
+        var trace = "";
+        // A daemon that has just started may compare once more, and repair the map.
+        Wait.Until("the fault has outlasted a trace", () =>
+        {
+            Commands.AsRootIn(_client.Netns, "nft", "flush", "map", "ip", table, "servers").Succeeded();
+            trace = _lab.Two.TryCli("trace", "client", Web).Output;
+            return !Commands.AsRootIn(_client.Netns, "nft", "list", "map", "ip", table, "servers").Succeeded().Output.Contains("elements");
+        });
 
-        Assert.Contains($"backend {_backend.Address} is missing", _lab.Two.TryCli("trace", "client", Web).Output);
+        Assert.Contains($"backend {_backend.Address} is missing", trace);
     }
 
     [Fact]

@@ -41,8 +41,7 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster) : IDisposa
         pool.IsServedBy("cycle-0");
         Assert.Equal([_host.Address("cycle-0", "cycle-net")], pool.Resolve("tasks.cycle"));
         Assert.Equal("paused", cluster.Manager.Cli("endpoint", "ls", "--service", "cycle", "--format", "{{.State}}").Lines[1]);
-        foreach (var output in new[] { pool.Table, cluster.Manager.TryCli("doctor", "--verbose").Output,
-            cluster.Manager.Cli("events").Output })
+        foreach (var output in new[] { pool.Table, cluster.Manager.TryCli("doctor").Output, cluster.Manager.Cli("events").Output })
             Assert.Contains("the container is paused", output, StringComparison.Ordinal);
         _host.Run("unpause", "cycle-1");
         pool.Await("cycle-1", "healthy");
@@ -296,7 +295,7 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster) : IDisposa
         pool.Await("named", "healthy");
         foreach (var service in new[] { "front", "admin" })
             new ServicePool(pool.Client, "back-net", service).Await("named", "healthy");
-        var findings = _host.Node.Cli("doctor", "--quick").Output;
+        var findings = _host.Node.Cli("doctor", "--quick", "--verbose").Output;
         Assert.Contains("no service 'nothing'", findings, StringComparison.Ordinal);
         Assert.DoesNotContain("no service 'admin'", findings, StringComparison.Ordinal);
         foreach (var (container, name) in new[] { ("named", "mq"), ("named", "mq.example.com"),
