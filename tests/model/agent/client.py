@@ -92,7 +92,9 @@ class Client:
     def broadcasts(self):
         """The texts that have arrived since the last call."""
         if self._broadcasts is None:
-            self._broadcasts = open_socket('0.0.0.0', 'udp')
+            # In both families, or a service without ports would take this container for an IPv4-only backend.
+            self._broadcasts = open_socket('::', 'udp')
+            self._broadcasts.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
             self._broadcasts.bind(('', BROADCAST_PORT))
         texts = []
         with contextlib.suppress(BlockingIOError):
