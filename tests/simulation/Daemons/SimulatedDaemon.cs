@@ -184,7 +184,7 @@ internal sealed class SimulatedDaemon
         AppliedRevision = Follower.Committed.Revision,
         EndedNamespaces = ConflictUpkeep.Ended(Follower.Committed.Nodes.GetValueOrDefault(Self.NodeId), File.Exists),
         Store = _role.StoreState,
-        Features = [Reserves.Feature],
+        Features = [Reserves.Feature, Catalog.Feature],
         Version = Protocol.Release,
         ProtocolVersion = Protocol.Version,
         Trust = _role.Trust.Trust,

@@ -10,8 +10,8 @@ internal static class HistoryGenerator
 {
     private static readonly StepKind[] Changes =
     [
-        CreateNetwork, CreateNetwork, CreateNetwork, CreateNetwork, RotateToken, RotateToken, StartContainer, StartContainer,
-        StartContainer, StartContainer, StopContainer, StopContainer, CreateVip, Backup,
+        CreateNetwork, CreateNetwork, CreateNetwork, CreateService, CreateService, RotateToken, RotateToken, StartContainer, StartContainer,
+        StartContainer, StartContainer, StopContainer, StopContainer, CreateVip, ReplaceVip, CreateCatalogToken, RevokeCatalogToken, Backup,
     ];
 
     private static readonly StepKind[] Outages =

@@ -33,6 +33,8 @@ internal sealed class HistoryRun(World world, Operator commands, Faults faults)
 
     private static T? Pick<T>(IReadOnlyList<T> all, int number) => all.Count == 0 ? default : all[number % all.Count];
 
+    private static List<T> Sorted<T>(IEnumerable<T>? all, Func<T, string> name) => [.. (all ?? []).OrderBy(name, StringComparer.Ordinal)];
+
     private static bool Begin(Task command) => !command.IsCanceled;
 
     private static bool Make(Action fault)
@@ -49,6 +51,7 @@ internal sealed class HistoryRun(World world, Operator commands, Faults faults)
         var store = Pick(hosts.FindAll(one => one.Disk.Stores.Count > 0), step.Target);
         var outsider = Pick(hosts.FindAll(one => one is { IsRunning: true, Daemon: null }), step.Target);
         var container = $"{member?.Name}-c{step.Choice % 3}";
+        var registry = manager?.Daemon!.Registry?.Current;
         switch (step.Kind)
         {
             case StepKind.Wait:
@@ -57,6 +60,14 @@ internal sealed class HistoryRun(World world, Operator commands, Faults faults)
                 return Begin(commands.CreateNetworkAsync(manager));
             case StepKind.CreateVip when manager is not null:
                 return Begin(commands.CreateVipAsync(manager, other, Pick(hosts, step.Choice / 5)!));
+            case StepKind.ReplaceVip when Pick(Sorted(registry?.Vips.Values, one => one.Name), step.Choice) is { } vip:
+                return Begin(commands.ReplaceVipAsync(manager!, vip, other, Pick(hosts, step.Choice / 5)!));
+            case StepKind.CreateService when Sorted(registry?.Networks.Values, one => one.Name) is [var first, ..]:
+                return Begin(commands.CreateServiceAsync(manager!, first));
+            case StepKind.CreateCatalogToken when manager is not null:
+                return Begin(commands.CreateCatalogTokenAsync(manager));
+            case StepKind.RevokeCatalogToken when Sorted(registry?.ValidCatalogTokens, one => one.Name) is [var token, ..]:
+                return Begin(commands.RevokeCatalogTokenAsync(manager!, token));
             case StepKind.RotateToken when manager is not null:
                 return Begin(commands.RotateTokenAsync(manager));
             case StepKind.RotateAuthority when manager is not null:

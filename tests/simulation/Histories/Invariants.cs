@@ -51,7 +51,10 @@ internal sealed class Invariants
             Ledger.Forgettable.UnionWith(containers.Select(endpoint => endpoint.Name));
         RequireDistinct(containers.Where(endpoint => !Ledger.Forgettable.Contains(endpoint.Name)), "running containers");
         foreach (var host in _world.Managers)
-            RequireDistinct(host.Daemon!.Registry?.Current.Endpoints.Values ?? [], $"endpoints on {host.Name}");
+        {
+            if (host.Daemon!.Registry?.Current is { } registry)
+                RequireDistinct(registry.Endpoints.Values, $"on {host.Name},", registry.Services.Values);
+        }
     }
 
     /// <summary>A registry may forget a container, but must not give its address away while it waits for its node's report.</summary>
@@ -75,6 +78,8 @@ internal sealed class Invariants
         Ledger.Read(manager.Daemon.Findings.Select(finding => $"{finding.Message}; {finding.Remedy}"));
         if (Ledger.Revoked.Contains(workerToken))
             _world.Fail("revocation", "a rotated worker token is valid again, and nothing has said so");
+        if (registry.ValidCatalogTokens.FirstOrDefault(token => Ledger.Revoked.Contains(token.Id)) is { } returned)
+            _world.Fail("revocation", $"catalog token {returned.Name} is valid again, and nothing has said so");
         var removed = _world.Members.FindAll(host => host.Daemon!.IsRemoved);
         foreach (var (key, name) in Ledger.Writes)
         {
@@ -84,11 +89,12 @@ internal sealed class Invariants
         }
         RequireDistinct(_world.Members.Except(removed).SelectMany(host =>
             host.Daemon!.Follower.Current.ContainersOn(host.Daemon.Self.NodeId)),
-            "connected containers");
+            "connected containers", registry.Services.Values);
     }
 
     private static bool Has(Snapshot snapshot, string key) =>
-        key[(key.IndexOf('/') + 1)..] is var id && (snapshot.Networks.ContainsKey(id) || snapshot.Vips.ContainsKey(id));
+        key[(key.IndexOf('/') + 1)..] is var id
+        && (snapshot.Networks.ContainsKey(id) || snapshot.Services.ContainsKey(id) || snapshot.Vips.ContainsKey(id));
 
     private static bool IsOnDisk(Host host, string key) => Has(host.Daemon?.Follower.Saved ?? host.Disk.CachedCopy, key)
         || host.Disk.ReadableStores().Any(store => store.Log.Has(key) && !IsCatchingUp(host, store));
@@ -115,15 +121,17 @@ internal sealed class Invariants
             {
                 var copy = JsonSerializer.Deserialize(File.ReadAllBytes(file), OverlayNetJson.Default.RegistrySnapshot)!;
                 Ledger.Saved.UnionWith([.. copy.Networks.Select(one => Kinds.Network.Key(one.Id)),
-                    .. copy.Vips.Select(one => Kinds.Vip.Key(one.Id))]);
+                    .. copy.Services.Select(one => Kinds.Service.Key(one.Id)), .. copy.Vips.Select(one => Kinds.Vip.Key(one.Id))]);
             }
         }
     }
 
-    private void RequireDistinct(IEnumerable<Endpoint> endpoints, string what)
+    private void RequireDistinct(IEnumerable<Endpoint> endpoints, string what, IEnumerable<Service>? services = null)
     {
-        if (endpoints.GroupBy(endpoint => endpoint.Address4).FirstOrDefault(same => same.Count() > 1) is { } twins)
-            _world.Fail("ownership", $"{what} {string.Join(" and ", twins.Select(endpoint => endpoint.Name))} have {twins.Key}");
+        var owners = endpoints.Select(one => (one.Name, Address: one.Address4))
+            .Concat((services ?? []).Select(one => (one.Name, Address: one.Vip4)));
+        if (owners.GroupBy(owner => owner.Address, owner => owner.Name).FirstOrDefault(same => same.Count() > 1) is { } twins)
+            _world.Fail("ownership", $"{what} {string.Join(" and ", twins)} have {twins.Key}");
     }
 
     private void CheckGates()
@@ -141,11 +149,13 @@ internal sealed class Invariants
 
     private void CheckServing(Host host, Snapshot known, Snapshot next)
     {
-        // Nothing in a history removes a network or a floating VIP, except a choice of the operator.
+        // Apart from a removal, only a choice of the operator takes an object away.
         if (Ledger.Choosing > 0 || (known.Incarnation != next.Incarnation && known.Incarnation <= Ledger.ChosenUpTo))
             return;
         var lost = known.Networks.Values.Where(network => !next.Networks.ContainsKey(network.Id)).Select(network => network.Name)
-            .Concat(known.Vips.Values.Where(vip => !next.Vips.ContainsKey(vip.Id)).Select(vip => vip.Name));
+            .Concat(known.Services.Values.Where(service => !next.Services.ContainsKey(service.Id)).Select(service => service.Name))
+            .Concat(known.Vips.Values.Where(vip => !next.Vips.ContainsKey(vip.Id) && !Ledger.Removed.Contains(vip.Id))
+                .Select(vip => vip.Name));
         if (lost.FirstOrDefault() is { } name)
             _world.Fail("serving", $"{host.Name} stops serving {name}, which nobody asked for");
     }

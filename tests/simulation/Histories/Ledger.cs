@@ -5,13 +5,16 @@ namespace OverlayNet.Simulation.Histories;
 /// <summary>What the operator has done and been told in a history, against which the <see cref="Invariants"/> are checked.</summary>
 internal sealed class Ledger
 {
-    /// <summary>The names of acknowledged networks and floating VIPs, by their keys, until a fault destroys every copy.</summary>
+    /// <summary>The names of acknowledged networks, services and floating VIPs, by their keys, until a fault destroys every copy.</summary>
     public Dictionary<string, string> Writes { get; } = [];
+
+    /// <summary>The ids of the objects that the operator has tried to remove.</summary>
+    public HashSet<string> Removed { get; } = [];
 
     /// <summary>The keys in the saved copies that <c>status</c> has named.</summary>
     public HashSet<string> Saved { get; } = [];
 
-    /// <summary>Worker tokens that were rotated, and of whose return the operator has not been warned.</summary>
+    /// <summary>Rotated worker tokens and the ids of revoked catalog tokens, of whose return the operator has not been warned.</summary>
     public HashSet<string> Revoked { get; } = [];
 
     /// <summary>The last generation whose copies a restore or the choice of a history has discarded.</summary>

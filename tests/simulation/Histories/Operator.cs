@@ -11,7 +11,7 @@ internal sealed class Operator(World world)
 {
     private const string Run = "run: overlaynet ";
     private const int MaxVips = 2;
-    private int _networks, _vips, _backups;
+    private int _networks, _services, _vips, _catalogTokens, _backups;
 
     /// <summary>A container has got its address. The names are of the nodes whose reports a registry awaited when it asked.</summary>
     public event Action<Endpoint, List<string>>? Started;
@@ -28,21 +28,31 @@ internal sealed class Operator(World world)
             async () => Ledger.Writes[Kinds.Network.Key((await manager.CallAsync(NetworksApi.Create, request)).Id)] = request.Name);
     }
 
-    public Task<bool> CreateVipAsync(Host manager, Host first, Host second)
+    public Task<bool> CreateServiceAsync(Host manager, Network network)
     {
-        if (_vips == MaxVips)
-            return Task.FromResult(false);
-        var request = new VipCreateRequest
-        {
-            Name = $"vip{++_vips}",
-            Vrid = _vips,
-            Interface = "eth0",
-            Addresses = [$"192.0.2.{100 + _vips}/24"],
-            Priorities = [.. new[] { first, second }.Distinct().Select((host, rank) => $"{host.Name}={150 - (50 * rank)}")],
-        };
-        return world.CommandAsync(manager, $"floating-vip create {request.Name} {string.Join(' ', request.Priorities)}",
-            async () => Ledger.Writes[Kinds.Vip.Key((await manager.CallAsync(VipsApi.Create, request)).Id)] = request.Name);
+        var request = new ServiceCreateRequest { Name = $"service{++_services}", Network = network.Id, Ports = ["80"] };
+        return world.CommandAsync(manager, $"service create {request.Name}",
+            async () => Ledger.Writes[Kinds.Service.Key((await manager.CallAsync(ServicesApi.Create, request)).Id)] = request.Name);
     }
+
+    public Task<bool> CreateVipAsync(Host manager, Host first, Host second) =>
+        _vips >= MaxVips ? Task.FromResult(false) : CreateVipAsync(manager, _vips + 1, first, second);
+
+    /// <summary>Removes a floating VIP, and gives its address to a new one.</summary>
+    public async Task<bool> ReplaceVipAsync(Host manager, FloatingVip old, Host first, Host second)
+    {
+        // The command may have its effect although it fails.
+        Ledger.Writes.Remove(Kinds.Vip.Key(old.Id));
+        Ledger.Removed.Add(old.Id);
+        return await world.CommandAsync(manager, $"floating-vip rm {old.Name}", () => manager.CallAsync(VipsApi.Remove.For(old.Id)))
+            && await CreateVipAsync(manager, old.Vrid, first, second);
+    }
+
+    public Task<bool> CreateCatalogTokenAsync(Host manager) => world.CommandAsync(manager, "catalog token create",
+        () => manager.CallAsync(CatalogTokensApi.Create, new CatalogTokenCreateRequest { Name = $"token{++_catalogTokens}" }));
+
+    public Task<bool> RevokeCatalogTokenAsync(Host manager, CatalogToken token) => world.CommandAsync(manager, $"revoke {token.Name}",
+        async () => Ledger.Revoked.Add((await manager.CallAsync(CatalogTokensApi.Revoke.For(token.Id))).Id));
 
     /// <param name="network">Null: any.</param>
     public Task<bool> StartContainerAsync(Host host, string name, Network? network = null) => world.CommandAsync(host, $"run {name}",
@@ -162,10 +172,26 @@ internal sealed class Operator(World world)
         return world.CommandAsync(host, $"join {manager.Name} as {role}", () => host.JoinAsync(manager, role));
     }
 
+    private Task<bool> CreateVipAsync(Host manager, int vrid, Host first, Host second)
+    {
+        var request = new VipCreateRequest
+        {
+            Name = $"vip{++_vips}",
+            Vrid = vrid,
+            Interface = "eth0",
+            Addresses = [$"192.0.2.{100 + vrid}/24"],
+            Priorities = [.. new[] { first, second }.Distinct().Select((host, rank) => $"{host.Name}={150 - (50 * rank)}")],
+        };
+        return world.CommandAsync(manager, $"floating-vip create {request.Name} {string.Join(' ', request.Priorities)}",
+            async () => Ledger.Writes[Kinds.Vip.Key((await manager.CallAsync(VipsApi.Create, request)).Id)] = request.Name);
+    }
+
     private Task<bool> CheckTokenAsync(Host manager, HashSet<string> revoked) => world.CommandAsync(manager, "token worker", async () =>
     {
         if (revoked.Contains((await manager.CallAsync(TokensApi.Show)).Worker))
             world.Fail("revocation", "a restore has made a rotated worker token valid again, and has not said so");
+        if ((await manager.CallAsync(CatalogTokensApi.List)).Find(token => revoked.Contains(token.Id)) is { } returned)
+            world.Fail("revocation", $"a restore has made catalog token {returned.Name} valid again, and has not said so");
     });
 
     /// <summary><c>status</c> prints it as the only repair, so it is no choice, and must not take anything from a node.</summary>

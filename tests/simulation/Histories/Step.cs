@@ -6,7 +6,11 @@ internal enum StepKind
 
     // Changes.
     CreateNetwork,
+    CreateService,
     CreateVip,
+    ReplaceVip,
+    CreateCatalogToken,
+    RevokeCatalogToken,
     RotateToken,
     RotateAuthority,
     StartContainer,
