@@ -22,9 +22,7 @@ internal static class Program
         switch (arguments)
         {
             case ["keeper", var socket]:
-                // 'killall -HUP overlaynetd' reaches the keeper too.
-                using (PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true))
-                    return KeeperProcess.Run(socket);
+                return KeeperProcess.Run(socket);
             case ["clear", .. var settings]:
                 return await GuardAsync(() => ClearAsync(Load(settings).Options));
             case ["stop-children"]:

@@ -77,7 +77,7 @@ run_program() {
 stage_programs() {
     local kind
     mkdir -p "$root"/usr/{bin,sbin,lib/{overlaynet,cni,netavark}}
-    install -m 0755 "$programs"/{overlaynetd,overlaynet,*.so} "$root/usr/lib/overlaynet/"
+    install -m 0755 "$programs"/{overlaynetd,overlaynet,overlaynet-keeper,*.so} "$root/usr/lib/overlaynet/"
     install -m 0755 "$programs/cni/overlaynet" "$root/usr/lib/overlaynet/overlaynet-cni"
     ln -s ../lib/overlaynet/overlaynet "$root/usr/bin/overlaynet"
     ln -s ../lib/overlaynet/overlaynetd "$root/usr/sbin/overlaynetd"

@@ -179,8 +179,11 @@ internal sealed class KeeperClient : IDisposable
         string[] assembly = Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet"
             ? [Path.Combine(AppContext.BaseDirectory, "overlaynetd.dll")]
             : [];
+        // Only the native programs include the keeper's own.
+        var own = Path.Combine(AppContext.BaseDirectory, "overlaynet-keeper");
+        string[] command = File.Exists(own) ? [own, socketPath] : [Environment.ProcessPath!, .. assembly, "keeper", socketPath];
         // A small heap: it holds descriptors, nothing else.
-        Launcher.StartDetached(Tool.Own(Environment.ProcessPath!), [.. assembly, "keeper", socketPath], log: null,
+        Launcher.StartDetached(Tool.Own(command[0]), command[1..], log: null,
             [("DOTNET_GCHeapHardLimit", "0x1000000"), ("DOTNET_TieredCompilation", "1")]);
     }
 }

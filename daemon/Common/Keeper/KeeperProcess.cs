@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using OverlayNet.Kernel;
 
@@ -22,6 +23,8 @@ internal static class KeeperProcess
     /// <summary>Serves one daemon after the other until told to quit.</summary>
     public static int Run(string socketPath)
     {
+        // A reload with 'pkill -HUP overlaynet' reaches the keeper too.
+        using var reload = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
         var held = new Dictionary<string, SafeFileHandle>();
         using var listener = DescriptorChannel.Listen(socketPath);
         var inode = FileOps.Inode(socketPath);
