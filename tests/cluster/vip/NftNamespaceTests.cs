@@ -14,25 +14,52 @@ public sealed class NftNamespaceTests
         using var closer = new BackgroundCloser();
         var container = new NftNamespace("/proc/thread-self/ns/net", isNetwork: false, closer);
         var image = new NftImage(NfFamily.IPv4, 7, null);
-        image.Update(new VipNetwork
-        {
-            Id = "app",
-            Name = "app",
-            Vni = 7,
-            Netns = "",
-            Subnet4 = IPNetwork.Parse("10.5.0.0/24"),
-            Services = [new VipService { Id = "web", Name = "web", Addresses = [IPAddress.Parse("10.5.0.2")] }],
-        });
+        image.Update(NetworkWith(2));
         List<NftImage> tracked = [];
 
-        container.Sync([image], observe: false);
+        container.Sync([image], observe: false, isResync: true);
         Assert.Throws<KernelException>(() => container.PrepareTracking((_, _) => throw new KernelException("add conntrack entries", 12)));
         for (var resync = 0; resync < 2; resync++)
         {
-            container.Sync([image], observe: false);
+            container.Sync([image], observe: false, isResync: true);
             container.PrepareTracking((_, added) => tracked.AddRange(added));
         }
 
         Assert.Same(image, Assert.Single(tracked));
     });
+
+    [Theory]
+    [InlineData(4, false)]
+    [InlineData(2, true)]
+    public void Damage_is_repaired_by_the_next_resync_or_by_a_change_that_does_not_fit_it(int damaged, bool isRepairedAtOnce) =>
+        NetworkNamespace.RunInNew(() =>
+        {
+            using var closer = new BackgroundCloser();
+            var container = new NftNamespace("/proc/thread-self/ns/net", isNetwork: false, closer);
+            var (image, other) = (new NftImage(NfFamily.IPv4, 7, null), new NftImage(NfFamily.IPv4, 7, null));
+            image.Update(NetworkWith(2, 3, 4));
+            container.Sync([image], observe: false, isResync: true);
+            other.Update(NetworkWith([.. new[] { 2, 3, 4 }.Except([damaged])]));
+            new NftNamespace(container.Path, isNetwork: false, closer).Sync([other], observe: false, isResync: true);
+
+            image.Update(NetworkWith(3, 4));
+            var change = container.Sync([image], observe: false, isResync: false);
+            var resync = container.Sync([image], observe: false, isResync: true);
+
+            Assert.Equal(isRepairedAtOnce ? 0 : 1, change.Updated.Count);
+            Assert.Equal(isRepairedAtOnce ? [] : [true], resync.Changes.Select(one => one.Repaired));
+            Assert.Equal(0, new NftNamespace(container.Path, isNetwork: false, closer).Sync([image], observe: true, isResync: true).Written);
+        });
+
+    /// <param name="hosts">The last bytes of the service VIPs.</param>
+    private static VipNetwork NetworkWith(params int[] hosts) => new()
+    {
+        Id = "app",
+        Name = "app",
+        Vni = 7,
+        Netns = "",
+        Subnet4 = IPNetwork.Parse("10.5.0.0/24"),
+        Services =
+            [.. hosts.Select(host => new VipService { Id = $"s{host}", Name = $"s{host}", Addresses = [IPAddress.Parse($"10.5.0.{host}")] })],
+    };
 }

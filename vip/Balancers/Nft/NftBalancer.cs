@@ -92,7 +92,7 @@ public sealed class NftBalancer : IBalancer
         var errors = new List<VipError>();
         var said = UpdateImages(config);
         var wanted = new Dictionary<string, List<NftImage>>();
-        var unsettled = new HashSet<string>();
+        var (unsettled, compared) = (new HashSet<string>(), new HashSet<string>());
         var aliases = MergeAliases(config);
         var beyondEbpf = _fullTables.Find(config, aliases);
         foreach (var network in config.Networks)
@@ -100,7 +100,9 @@ public sealed class NftBalancer : IBalancer
             foreach (var (given, isNetwork) in PathsOf(network))
             {
                 var path = aliases.GetValueOrDefault(given, given);
-                if (!config.Settled.Contains(network.Vni))
+                if (config.Compares(network))
+                    compared.Add(path);
+                if (isNetwork && !config.Settled.Contains(network.Vni))
                     unsettled.Add(path);
                 if (!_namespaces.ContainsKey(path))
                     _namespaces[path] = new NftNamespace(path, isNetwork, _closer, _prefix);
@@ -111,21 +113,25 @@ public sealed class NftBalancer : IBalancer
                     .Where(image => !image.IsEmpty || isSubset || IsHandedOver(network)));
             }
         }
+        var endpoints = config.Networks.SelectMany(network => network.Tasks)
+            .ToLookup(task => aliases.GetValueOrDefault(task.NetnsPath, task.NetnsPath), task => task.EndpointId);
         var updated = new Dictionary<NftImage, int>();
         foreach (var (path, netns) in _namespaces.ToList())
         {
             var isWanted = wanted.TryGetValue(path, out var list);
-            if (isWanted && !unsettled.Contains(path) && netns.Holds(list!))
+            var isResync = compared.Contains(path) || !netns.EndpointIds.SequenceEqual(endpoints[path]);
+            if (isWanted && !isResync && !unsettled.Contains(path) && netns.Holds(list!))
                 continue;
             try
             {
-                var result = netns.Sync(list ?? [], observe);
+                var result = netns.Sync(list ?? [], observe, isResync);
                 foreach (var image in result.Updated)
                     updated[image] = updated.GetValueOrDefault(image) + 1;
                 changes.AddRange(result.Changes.Select(change =>
                     new VipChange(Name, NameOf(change.Image), path, change.What, change.Repaired)));
                 if (!observe)
                     netns.PrepareTracking((container, added) => TrackOlderConnections(config, container, added, aliases));
+                netns.EndpointIds = [.. endpoints[path]];
             }
             catch (KernelException e)
             {

@@ -11,7 +11,8 @@ internal sealed record SyncResult(IReadOnlyList<NftImage> Updated, int Written,
 
 /// <summary>
 /// The nft writer's memory of one namespace: which version of which table it holds, and the generation of its rule set after our last
-/// change. While the generation is the same nobody has touched it and nothing need be read.
+/// change. While the generation is the same nobody has touched it and nothing need be read. Otherwise a table is read at the next
+/// resync, not for each change, since the node's other tables move the generation too.
 /// </summary>
 internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser closer, string prefix = NftSchema.Prefix)
 {
@@ -19,12 +20,17 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
     private readonly LingeringSocket _socket = new(closer);
     private Dictionary<NfTable, (NftImage Image, long Version, ulong Handle)> _held = [];
     private HashSet<ulong> _preparedHandles = [];
-    private uint _generation;
+
+    // Null: the tables have been written to without reading them, although the generation had moved.
+    private uint? _generation;
     private bool _known;
 
     internal string Path { get; } = path;
 
     internal bool IsNetwork { get; } = isNetwork;
+
+    /// <summary>The ids of the endpoints that it was last written for. Others may have another namespace at the same path.</summary>
+    internal IReadOnlyList<string> EndpointIds { get; set; } = [];
 
     internal bool HasHadTable { get; private set; }
 
@@ -40,19 +46,30 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
     /// <summary>Makes the namespace hold exactly these tables of ours; with <paramref name="observe"/> only says what that would
     /// take.</summary>
     /// <param name="images">An empty one keeps a table that is there, for as long as connections need it.</param>
+    /// <param name="isResync">Look for what others have changed.</param>
     /// <exception cref="KernelException">The namespace is gone, or the kernel refused.</exception>
-    internal SyncResult Sync(IReadOnlyList<NftImage> images, bool observe)
+    internal SyncResult Sync(IReadOnlyList<NftImage> images, bool observe, bool isResync)
     {
         using var netns = Open();
-        // A table is emptied before its connections are counted, so that none can begin between the count and the deletion.
-        var result = _socket.Use(netns, nft => Sync(nft, images, observe));
+        SyncResult result;
+        try
+        {
+            // A table is emptied before its connections are counted, so that none can begin between the count and the deletion.
+            result = _socket.Use(netns, nft => Sync(nft, images, observe, isResync));
+        }
+        catch (NetlinkException) when (!isResync)
+        {
+            // The difference does not fit what is there.
+            _generation = null;
+            result = _socket.Use(netns, nft => Sync(nft, images, observe, isResync: true));
+        }
         if (observe)
             return result;
         var unused = _held.Values.Select(held => held.Image)
             .Where(image => image.IsEmpty && TranslatedConnections.TryRelease(netns, image.Subnet)).ToList();
         if (unused.Count > 0)
         {
-            var removal = _socket.Use(netns, nft => Sync(nft, [.. images.Except(unused)], observe));
+            var removal = _socket.Use(netns, nft => Sync(nft, [.. images.Except(unused)], observe, isResync));
             result = result with { Written = result.Written + removal.Written, Changes = [.. result.Changes, .. removal.Changes] };
         }
         return result;
@@ -81,7 +98,7 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
             Sysctl.Write(name, value);
     }
 
-    private SyncResult Sync(NfTables nft, IReadOnlyList<NftImage> offered, bool observe)
+    private SyncResult Sync(NfTables nft, IReadOnlyList<NftImage> offered, bool observe, bool isResync)
     {
         for (var attempt = 1; ; attempt++)
         {
@@ -91,7 +108,8 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
             var batch = new NfTablesBatch();
             try
             {
-                var result = Plan(nft, ref batch, images, tables, untouched: _known && now == _generation);
+                var isUntouched = now == _generation;
+                var result = Plan(nft, ref batch, images, tables, isTrusted: isUntouched || !isResync);
                 if (observe)
                     return result;
                 if (!nft.TryCommit(ref batch, now))
@@ -102,7 +120,7 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
                 }
                 if (result.Written > 0)
                     tables = nft.Tables().Where(IsOurs).ToDictionary(table => table.Table, table => table.Handle);
-                _generation = result.Written > 0 ? NfTables.NextGeneration(now) : now;
+                _generation = _known && !isUntouched && !isResync ? null : result.Written > 0 ? NfTables.NextGeneration(now) : now;
                 _held = images.Where(image => tables.ContainsKey(image.Schema.Table))
                     .ToDictionary(image => image.Schema.Table, image => (image, image.Version, tables[image.Schema.Table]));
                 _known = true;
@@ -120,7 +138,7 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
         table.Table.Name.StartsWith(prefix, StringComparison.Ordinal) && table.Table.Family is NfFamily.IPv4 or NfFamily.IPv6;
 
     private SyncResult Plan(NfTables nft, ref NfTablesBatch batch, List<NftImage> images, Dictionary<NfTable, ulong> tables,
-        bool untouched)
+        bool isTrusted)
     {
         var changes = new List<(NftImage?, string, bool)>();
         var updated = new List<NftImage>();
@@ -139,7 +157,7 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
                 NftTableWriter.Load(ref batch, image, IsNetwork);
                 changes.Add((image, $"{table} loaded with {image.Services.Count} services", _held.ContainsKey(table)));
             }
-            else if (untouched && _held.TryGetValue(table, out var known) && known.Image == image && known.Handle == handle
+            else if (isTrusted && _held.TryGetValue(table, out var known) && known.Image == image && known.Handle == handle
                 && (known.Version == image.Version
                     || known.Version == image.Version - 1 && image.Delta is { Schema: false } && !(image.Delta.Structure && IsNetwork)))
             {
