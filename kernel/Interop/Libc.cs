@@ -202,6 +202,14 @@ internal static unsafe partial class Libc
             : throw Failure(path);
     }
 
+    /// <exception cref="KernelException">The descriptor is not open.</exception>
+    internal static ulong Inode(int fd)
+    {
+        const int atEmptyPath = 0x1000;
+        var (status, empty) = (default(statx), (byte)0);
+        return LibC.statx(fd, &empty, atEmptyPath, StatxInode, &status) == 0 ? status.stx_ino : throw Failure($"file descriptor {fd}");
+    }
+
     internal static bool IsPipe(string path)
     {
         // struct statx: stx_mode at 28. STATX_TYPE, S_IFMT and S_IFIFO.

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Runtime.ExceptionServices;
 using Microsoft.Win32.SafeHandles;
 
@@ -111,11 +112,7 @@ public sealed unsafe class NetworkNamespace : IDisposable
     });
 
     /// <summary>What tells this namespace from every other that lives now: its inode, the same by every path to it.</summary>
-    /// <exception cref="InvalidDataException">The kernel is older than 5.14 and does not say.</exception>
-    public string Identity => field ??=
-        File.ReadLines($"/proc/self/fdinfo/{Fd}").FirstOrDefault(line => line.StartsWith("ino:", StringComparison.Ordinal)) is { } line
-            ? line[4..].Trim()
-            : throw new InvalidDataException("/proc/self/fdinfo has no inode field; Linux 5.14 or newer is needed");
+    public string Identity => field ??= Libc.Inode(Fd).ToString(CultureInfo.InvariantCulture);
 
     /// <summary>Changes whenever a path comes to lead to another namespace, also where the inode number is used again; read without opening
     /// it.</summary>

@@ -18,11 +18,10 @@ public sealed class NetlinkSocket : IDisposable
     private const int DumpTries = 10;
     private const ushort ExtAckMessage = 1;
 
-    // Sockets are made for one operation, mostly on a thread that ends with it. The shared pool would keep the buffer for that thread
-    // and lose it, and every few new ones would cause a full garbage collection.
+    // A buffer is rented for one operation, because hundreds of sockets may be open. The shared pool would keep it for a thread that
+    // soon ends, and every few new ones would cause a full garbage collection.
     private static readonly ArrayPool<byte> Buffers = ArrayPool<byte>.Create(BufferLength, maxArraysPerBucket: 16);
     private readonly INetlinkTransport _transport;
-    private readonly byte[] _buffer = Buffers.Rent(BufferLength);
     private bool _disposed;
     private uint _sequence;
 
@@ -74,9 +73,10 @@ public sealed class NetlinkSocket : IDisposable
         _transport.Send(writer.Written);
         T? answer = default;
         var answered = false;
+        using var buffer = new RentedBuffer();
         while (true)
         {
-            foreach (var message in ReceiveDatagram())
+            foreach (var message in ReceiveDatagram(buffer.Bytes))
             {
                 if (message.Sequence != wanted)
                     continue;
@@ -144,9 +144,10 @@ public sealed class NetlinkSocket : IDisposable
         var first = Stamp(octets, NetlinkFlags.Request, acknowledgeFromEnd: 2);
         _transport.Send(octets);
         var acknowledged = first + (uint)Math.Max(0, writer.Count - 2);
+        using var buffer = new RentedBuffer();
         while (true)
         {
-            foreach (var message in ReceiveDatagram())
+            foreach (var message in ReceiveDatagram(buffer.Bytes))
             {
                 var index = message.Sequence - first;
                 if (message.Type != NetlinkType.Error || index >= (uint)writer.Count)
@@ -168,10 +169,11 @@ public sealed class NetlinkSocket : IDisposable
     /// <exception cref="NetlinkOverrunException">Notifications were lost; look at everything again, then go on.</exception>
     public bool ReceiveNotifications(NetlinkHandler handler)
     {
-        var length = _transport.Receive(_buffer);
+        using var buffer = new RentedBuffer();
+        var length = _transport.Receive(buffer.Bytes);
         if (length == 0)
             return false;
-        foreach (var message in new NetlinkMessageReader(_buffer.AsSpan(0, length)))
+        foreach (var message in new NetlinkMessageReader(buffer.Bytes.AsSpan(0, length)))
         {
             if (message.Type >= NetlinkType.FirstOfFamily)
                 handler(message);
@@ -188,7 +190,6 @@ public sealed class NetlinkSocket : IDisposable
             return;
         _disposed = true;
         _transport.Dispose();
-        Buffers.Return(_buffer);
     }
 
     private static (int Length, int Count) Chunk(ReadOnlySpan<byte> octets)
@@ -232,9 +233,10 @@ public sealed class NetlinkSocket : IDisposable
     private void CollectAcks(uint first, int count, Span<NetlinkResult> results)
     {
         var last = first + (uint)count - 1;
+        using var buffer = new RentedBuffer();
         while (true)
         {
-            foreach (var message in ReceiveDatagram())
+            foreach (var message in ReceiveDatagram(buffer.Bytes))
             {
                 var index = message.Sequence - first;
                 if (message.Type != NetlinkType.Error || index >= (uint)count)
@@ -249,9 +251,10 @@ public sealed class NetlinkSocket : IDisposable
     private bool ReadDump<T>(uint wanted, List<T> answers, NetlinkParser<T> parse, string what)
     {
         var consistent = true;
+        using var buffer = new RentedBuffer();
         while (true)
         {
-            foreach (var message in ReceiveDatagram())
+            foreach (var message in ReceiveDatagram(buffer.Bytes))
             {
                 if (message.Sequence != wanted)
                     continue;
@@ -267,13 +270,13 @@ public sealed class NetlinkSocket : IDisposable
         }
     }
 
-    private NetlinkMessageReader ReceiveDatagram()
+    private NetlinkMessageReader ReceiveDatagram(byte[] buffer)
     {
-        var length = _transport.Receive(_buffer);
+        var length = _transport.Receive(buffer);
         // Without this, a request under way when the socket is stopped would wait for its answer for ever.
         if (length == 0)
             throw new OperationCanceledException("the netlink socket was stopped while a request waited for its answer");
-        return new NetlinkMessageReader(_buffer.AsSpan(0, length));
+        return new NetlinkMessageReader(buffer.AsSpan(0, length));
     }
 
     /// <summary>struct nlmsgerr: a negative errno, the failed message's header (or all of it), then extended ack attributes.</summary>
@@ -299,5 +302,12 @@ public sealed class NetlinkSocket : IDisposable
                 return new NetlinkResult(errno, attribute.String);
         }
         return new NetlinkResult(errno, null);
+    }
+
+    private readonly struct RentedBuffer() : IDisposable
+    {
+        public byte[] Bytes { get; } = Buffers.Rent(BufferLength);
+
+        public void Dispose() => Buffers.Return(Bytes);
     }
 }
