@@ -36,7 +36,7 @@ public sealed class Loop(string name, Func<CancellationToken, Task<TimeSpan>> st
     /// <summary>A pause before the wait that no wake-up ends, which limits the rate of steps.</summary>
     public TimeSpan MinPause { get; init; }
 
-    /// <summary>The wait counts from the start of the step, not from its end.</summary>
+    /// <summary>The wait is a period: the next step is due at its first <see cref="Ticks">tick</see> after the last one began.</summary>
     public bool IsFixedRate { get; init; }
 
     /// <summary>A loop at a fixed rate, whose first step comes after one period.</summary>
@@ -67,8 +67,8 @@ public sealed class Loop(string name, Func<CancellationToken, Task<TimeSpan>> st
                 var started = time.GetTimestamp();
                 wait = await step(stop);
                 await Task.Delay(MinPause, time, stop);
-                if (IsFixedRate)
-                    wait = TimeSpan.FromTicks(Math.Max(0, (wait - time.GetElapsedTime(started)).Ticks));
+                if (IsFixedRate && wait > TimeSpan.Zero)
+                    wait = Ticks.UntilNext(wait, started, time);
             }
         }, stop, time);
     }

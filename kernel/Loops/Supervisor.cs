@@ -38,8 +38,9 @@ public static class Supervisor
         new(() => Run(name, body, stopping)) { IsBackground = true, Name = name, Priority = priority };
 
     /// <summary>A timer whose callback may fail.</summary>
-    public static ITimer Timer(string name, Action callback, TimeSpan period, TimeProvider time) =>
-        time.CreateTimer(_ => Guard(name, "", callback), null, period, period);
+    /// <param name="firstWait">Null: until the period's next <see cref="Ticks">tick</see>.</param>
+    public static ITimer Timer(string name, Action callback, TimeSpan period, TimeProvider time, TimeSpan? firstWait = null) =>
+        time.CreateTimer(_ => Guard(name, "", callback), null, firstWait ?? Ticks.UntilNext(period, time.GetTimestamp(), time), period);
 
     /// <summary>Begins a single piece of work that nobody waits for.</summary>
     public static void Begin(string name, string item, Func<Task> work) => _ = GuardAsync(name, item, work, CancellationToken.None);

@@ -164,7 +164,7 @@ internal sealed partial class Member : IAsyncDisposable
                 ? null
                 : DockerRuntime.Start(options, member.Integrations, member.NodeHttp, time, loggers);
             member._loops.Start(
-                new Loop("role", member.FollowRoleAsync) { WakeOn = () => [member.Agent.Follower.Changed] },
+                new Loop("role", member.FollowRoleAsync) { WakeOn = () => [member.Agent.Follower.Changed], IsFixedRate = true },
                 member._certificates.Watch(() => member.Role.IsConnected),
                 member._directory.Watch(member._nodeProbe, () => member.Role.IsConnected,
                     node => member.Manager?.MustProbe(node) == true));

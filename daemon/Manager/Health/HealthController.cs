@@ -18,7 +18,7 @@ internal sealed class HealthController(ClusterRegistry registry, HostProber host
     private const string LoopName = "health decisions";
     private const int LargeCluster = 500, PausePerWork = 20;
     private static readonly TimeSpan Period = TimeSpan.FromMilliseconds(250), MaxPause = TimeSpan.FromSeconds(1),
-        RetryDelay = TimeSpan.FromMilliseconds(200);
+        RetryDelay = TimeSpan.FromMilliseconds(200), QuietPeriod = TimeSpan.FromSeconds(1);
 
     // Guards the reports, and all that reads them.
     private readonly Lock _lock = new();
@@ -31,7 +31,16 @@ internal sealed class HealthController(ClusterRegistry registry, HostProber host
     private readonly ChangeSignal _wake = new();
     private volatile Dictionary<string, string> _held = [];
 
-    public void Start() => _loops.Start(new Loop(LoopName, Period, TryUpdateAsync) { WakeOn = () => [_wake.Next], FirstWait = Period });
+    // Rounds in a row after which nothing could become due within a quiet period, unless the registry changes or a node reports.
+    private int _quietRounds;
+    private Snapshot? _decidedOn;
+
+    public void Start() => _loops.Start(new Loop(LoopName, TryUpdateAsync)
+    {
+        WakeOn = () => _quietRounds > 0 ? [_wake.Next, registry.Replica.NextChange] : [_wake.Next],
+        FirstWait = Period,
+        IsFixedRate = true,
+    });
 
     /// <param name="isDirect">The node sent it to this manager; otherwise another manager has forwarded it.</param>
     /// <returns>The probes that the node should run now.</returns>
@@ -76,7 +85,8 @@ internal sealed class HealthController(ClusterRegistry registry, HostProber host
     public ValueTask DisposeAsync() => _loops.DisposeAsync();
 
     /// <summary>One round of the loop.</summary>
-    internal async Task UpdateAsync()
+    /// <returns>Whether it was a quiet one.</returns>
+    internal async Task<bool> UpdateAsync()
     {
         var (suspects, changes) = Decide();
         foreach (var change in await registry.Health.ApplyAsync(changes, _loops.Stopping))
@@ -88,14 +98,19 @@ internal sealed class HealthController(ClusterRegistry registry, HostProber host
         var unreachable = hosts.Update(registry.IsStale ? [] : NodeDownPolicy.HostsToProbe(input), _loops.Stopping);
         foreach (var (node, reason) in NodeDownPolicy.Find(input, suspects, unreachable))
             await registry.Heartbeats.MarkDownAsync(node.Id, HealthInput.WithdrawAfter, reason, _loops.Stopping);
+        return suspects.Count == 0 && input.Snapshot.Nodes.Values
+            .All(node => node.State == NodeState.Ready && input.Silence(node.Id) + QuietPeriod < HealthInput.ProbeAfter);
     }
 
-    private async Task TryUpdateAsync(CancellationToken stop)
+    private async Task<TimeSpan> TryUpdateAsync(CancellationToken stop)
     {
+        var (began, quietRounds, before) = (time.GetTimestamp(), _quietRounds, _decidedOn);
+        (_quietRounds, _decidedOn) = (0, registry.Current);
         try
         {
-            var began = time.GetTimestamp();
-            await UpdateAsync();
+            // A busy registry gets its rounds by the period, not one for each change.
+            if (await UpdateAsync() && ReferenceEquals(before, _decidedOn))
+                _quietRounds = Math.Min(quietRounds + 1, 2);
             // An overloaded manager gets heartbeats late, which makes those nodes' backends suspects and would overload it more.
             if (registry.Current.Nodes.Count > LargeCluster && time.GetElapsedTime(began) * PausePerWork is var pause)
                 await Task.Delay(pause < MaxPause ? pause : MaxPause, time, stop);
@@ -106,6 +121,8 @@ internal sealed class HealthController(ClusterRegistry registry, HostProber host
             _events.UpdateFailed(e);
             await Task.Delay(RetryDelay, time, stop);
         }
+        // The first quiet round was begun without listening to the registry.
+        return _quietRounds > 1 ? QuietPeriod : Period;
     }
 
     private (List<Suspect>, List<HealthChange>) Decide()

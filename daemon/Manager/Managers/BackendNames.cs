@@ -26,7 +26,12 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
     private HashSet<(string Service, string Host)> _named = [];
 
     /// <summary>A new service is looked at soon, without a look for each change of a busy registry.</summary>
-    public Loop Loop => new("names of backends", Look, FollowDueAsync) { WakeOn = () => [registry.Replica.NextChange], MinPause = Pause };
+    public Loop Loop => new("names of backends", async stop =>
+    {
+        await FollowDueAsync(stop);
+        return _named.Count > 0 ? Look : Loop.UntilWoken;
+    })
+    { WakeOn = () => [registry.Replica.NextChange], MinPause = Pause };
 
     private async Task FollowDueAsync(CancellationToken stop)
     {

@@ -31,7 +31,8 @@ internal static class BackupPipe
         FileStream OpenFor(FileAccess access) => new(path, FileMode.Open, access, FileShare.ReadWrite);
         // Only a writer ends the wait in open(2), so the timer acts as one that writes nothing.
         using var timeout =
-            Supervisor.Timer("backup pipe", () => OpenFor(FileAccess.ReadWrite).Dispose(), WriterTimeout, TimeProvider.System);
+            Supervisor.Timer("backup pipe", () => OpenFor(FileAccess.ReadWrite).Dispose(), WriterTimeout, TimeProvider.System,
+                firstWait: WriterTimeout);
         return OpenFor(FileAccess.Read);
     }
 }

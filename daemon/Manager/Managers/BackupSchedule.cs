@@ -63,7 +63,8 @@ internal sealed partial class BackupSchedule(
         if ((isDue || current != saved.Trust) && await TryAsync(stop))
             _saved = new(time.GetUtcNow().UtcDateTime, current, number);
         return Failure is null ? Period : Retry;
-    });
+    })
+    { IsFixedRate = true };
 
     private async Task<bool> TryAsync(CancellationToken stop)
     {

@@ -17,7 +17,7 @@ namespace OverlayNet.Daemon.Agent;
 internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFollower follower, Func<PeerRoutes> routes, Action changed,
     EventLogger events, TimeProvider time)
 {
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(1), PeriodWhileRotating = TimeSpan.FromMilliseconds(500);
 
     // For packets that are on their way; and for peers of earlier releases, which acknowledge nothing and hear of a key within a second.
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(1), GraceOfPeers = TimeSpan.FromSeconds(5);
@@ -38,10 +38,12 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
         var isRotating = keys.Current.Standby is not null;
         if (isRotating)
             WaitsFor = "new handshakes";
-        return new Loop("key rotation", Look, () => Step(follower.Current, keys.Current, time.GetUtcNow()))
+        return new Loop("key rotation", () =>
         {
-            FirstWait = isRotating ? ResumeDelay + Look : Look,
-        };
+            Step(follower.Current, keys.Current, time.GetUtcNow());
+            return keys.Current.Standby is null ? Period : PeriodWhileRotating;
+        })
+        { FirstWait = isRotating ? ResumeDelay + PeriodWhileRotating : Period, IsFixedRate = true };
     }
 
     private void Step(Snapshot snapshot, StoredKeys own, DateTimeOffset now)

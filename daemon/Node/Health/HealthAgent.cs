@@ -276,7 +276,7 @@ internal sealed partial class HealthAgent : IBackendChecks, IHealthViews, IDispo
             Volatile.Write(ref _ipVersions, differences);
             Wake();
         }
-        return families.HasNewBackends ? TimeSpan.Zero : ListeningFamilies.Seldom;
+        return families.HasNewBackends ? TimeSpan.Zero : families.HasBackends ? ListeningFamilies.Seldom : Loop.UntilWoken;
     }
 
     /// <summary>While something is drained, flows are counted often: somebody waits for the last to end.</summary>

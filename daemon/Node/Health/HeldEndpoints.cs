@@ -20,7 +20,7 @@ internal sealed partial class HeldEndpoints(string nodeId, RegistryClient regist
     private readonly HashSet<string> _reasserted = [];
     private long _heldSince = time.GetTimestamp();
 
-    public Loop Loop => new("held endpoints", Interval, ReconcileAsync) { FirstWait = Interval };
+    public Loop Loop => Loop.Every("held endpoints", Interval, ReconcileAsync);
 
     public async Task ReconcileAsync(CancellationToken cancellation)
     {

@@ -22,6 +22,8 @@ internal sealed class ListeningFamilies(string nodeId, TimeProvider time)
     private static readonly TimeSpan NewFor = TimeSpan.FromSeconds(30);
     private Dictionary<string, Reading> _readings = [];
 
+    public bool HasBackends => _readings.Count > 0;
+
     public bool HasNewBackends => _readings.Values.Any(IsNew);
 
     /// <summary>Reads the backends that are due.</summary>

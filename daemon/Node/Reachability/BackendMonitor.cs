@@ -17,7 +17,7 @@ internal sealed class BackendMonitor(
     IClusterView cluster, ManagerContact managers, HealthAgent checks, ReachabilityStore store, HttpClient http, TimeProvider time)
 {
     private const int MaxNodesAsked = 100;
-    private static readonly TimeSpan Period = TimeSpan.FromSeconds(1.5);
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(1), PeriodWhileAsking = TimeSpan.FromSeconds(1.5);
 
     // Managers that have returned need some seconds to learn what has happened meanwhile.
     private static readonly TimeSpan CatchUpTime = TimeSpan.FromSeconds(20);
@@ -27,7 +27,7 @@ internal sealed class BackendMonitor(
     private long? _awayAt;
     private int _turn;
 
-    public Loop Loop => Loop.Every("backend states", Period, UpdateAsync);
+    public Loop Loop => new("backend states", UpdateAsync) { FirstWait = Period, IsFixedRate = true };
 
     /// <summary>This node's answer to <see cref="NodeToNodeApi.Backends"/>.</summary>
     /// <exception cref="RegistryException">It does not know its backends.</exception>
@@ -44,7 +44,7 @@ internal sealed class BackendMonitor(
 
     private bool? Passing(string backendId) => checks.Standing(backendId)?.Passing;
 
-    private async Task UpdateAsync(CancellationToken stop)
+    private async Task<TimeSpan> UpdateAsync(CancellationToken stop)
     {
         var (snapshot, isAway) = (cluster.Current, managers.IsAway);
         checks.CheckAllExternals(isAway);
@@ -62,6 +62,7 @@ internal sealed class BackendMonitor(
             // With a manager, a new difference is only a change that is on its way.
             BackendStates = states.Where(state => isAway || table.BackendStates.ContainsKey(state.Key)).ToImmutableDictionary(),
         });
+        return _awayAt is null ? Period : PeriodWhileAsking;
     }
 
     private async Task<List<KeyValuePair<string, EndpointState?>>> AskAsync(Snapshot snapshot, CancellationToken stop)

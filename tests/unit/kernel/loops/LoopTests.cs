@@ -36,6 +36,18 @@ public sealed class LoopTests : IAsyncDisposable
         Assert.Equal(Period - Second, await _time.FireNext());
     }
 
+    [Theory]
+    [InlineData(23_000, 7_000)]
+    [InlineData(29_998, 10_002)]
+    public async Task A_fixed_rate_runs_at_the_multiples_of_its_period_even_if_a_timer_is_early(int startedAtMs, int expectedWaitMs)
+    {
+        _time.Now = TimeSpan.FromMilliseconds(startedAtMs);
+
+        _group.Start(new Loop(_name, Period, Step) { IsFixedRate = true });
+
+        Assert.Equal(TimeSpan.FromMilliseconds(expectedWaitMs), await _time.FireNext());
+    }
+
     [Fact]
     public async Task A_change_during_a_step_causes_another_step_after_the_minimum_pause()
     {

@@ -40,6 +40,20 @@ public sealed class HealthControllerTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_round_is_quiet_only_while_nothing_can_become_due_within_a_second()
+    {
+        _fixture.Time.Advance(TimeSpan.FromSeconds(1));
+        Assert.True(await _health.UpdateAsync());
+        _fixture.Time.Advance(TimeSpan.FromSeconds(0.5));
+        Assert.False(await _health.UpdateAsync());
+
+        SetResult("web2", 2, false, CheckOutcome.Refused);
+        await Round();
+
+        Assert.False(await _health.UpdateAsync());
+    }
+
+    [Fact]
     public async Task An_endpoint_begins_with_its_first_successes()
     {
         await AddAsync("late", 1, passing: null);
