@@ -241,6 +241,9 @@ public sealed record HeartbeatRequest
 
     /// <summary>The address that this host can be reached at; null: not said, or it has none.</summary>
     public IPAddress? Address { get; init; }
+
+    /// <summary>The node follows <see cref="HeartbeatResponse.PauseMs"/>; null: its release does not.</summary>
+    public bool? CanPause { get; init; }
 }
 
 /// <summary>One answer per heartbeat; a node that is not (or no longer) a member gets 410 and code <c>node-unknown</c>.</summary>
@@ -281,6 +284,10 @@ public sealed record HeartbeatResponse
     /// <summary>The stored health summary is out of date, and no manager manages to write it.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool SummaryBehind { get; init; }
+
+    /// <summary>The next heartbeat may come this much later than usual. Neither side counts the pause as silence.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int PauseMs { get; init; }
 }
 
 public sealed record JoinRequest

@@ -48,6 +48,7 @@ public sealed class OverlayMonitor : IDisposable
     private HashSet<LocalEndpoint> _checked = [];
     private OverlayConfig? _config;
     private HashSet<int> _followed = [];
+    private long _hostVersion;
     private bool _disposed;
 
     /// <param name="hostPath">The network namespace of the host; null: the process's own.</param>
@@ -63,7 +64,7 @@ public sealed class OverlayMonitor : IDisposable
         using (var netns = hostPath is null ? NetworkNamespace.OpenHost() : NetworkNamespace.Open(hostPath))
         {
             _host = new NetlinkMonitor(netns, (RouteGroups.All & ~RouteGroups.Neighbours) | RouteGroups.Forwarding | RouteGroups.Rules,
-                OnHost, () => Raise(new OverlayChanged(null)));
+                OnHost, OnHostMissed);
             _ruleset = netns.Run(() => ChangeListener.OfNfTables(() => Raise(new HostChanged())));
         }
         _processes = new ProcessWatch(OnProcessEnded);
@@ -74,6 +75,9 @@ public sealed class OverlayMonitor : IDisposable
         _pins.Error += (_, _) => Supervisor.Guard("namespace files", "", () => Raise(new OverlayChanged(null)));
         _pins.EnableRaisingEvents = true;
     }
+
+    /// <summary>Grows whenever a link, address, route or routing rule of the host may have changed, whoever owns it.</summary>
+    public long HostVersion => Interlocked.Read(ref _hostVersion);
 
     /// <summary>
     /// Follows a configuration: call it before Apply (so that what Apply takes away is not reported) and after (so
@@ -167,8 +171,15 @@ public sealed class OverlayMonitor : IDisposable
         }
     }
 
+    private void OnHostMissed()
+    {
+        Interlocked.Increment(ref _hostVersion);
+        Raise(new OverlayChanged(null));
+    }
+
     private void OnHost(RouteNotification notification)
     {
+        Interlocked.Increment(ref _hostVersion);
         string? name;
         switch (notification.Subject)
         {

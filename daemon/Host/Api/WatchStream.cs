@@ -108,8 +108,10 @@ internal static class WatchStream
             while (buffer.PositionOf((byte)'\n') is { } end)
             {
                 var answer = await AnswerToAsync(call, buffer.Slice(0, end).ToArray());
+                keepalive.Pause = TimeSpan.FromMilliseconds(answer?.PauseMs ?? 0);
+                var json = answer is null ? [] : JsonSerializer.SerializeToUtf8Bytes(answer, Default.HeartbeatResponse);
                 await writing.WaitAsync(cancel);
-                await stream.WriteAsync((byte[])[(byte)Protocol.HeartbeatAnswer, .. answer, (byte)'\n', .. keepalive.Take()], cancel);
+                await stream.WriteAsync((byte[])[(byte)Protocol.HeartbeatAnswer, .. json, (byte)'\n', .. keepalive.Take()], cancel);
                 writing.Release();
                 buffer = buffer.Slice(buffer.GetPosition(1, end));
             }
@@ -117,19 +119,19 @@ internal static class WatchStream
         }
     }
 
-    /// <returns>Nothing for a heartbeat that is refused.</returns>
-    private static async Task<byte[]> AnswerToAsync(ApiCall call, byte[] line)
+    /// <returns>Null for a heartbeat that is refused.</returns>
+    private static async Task<HeartbeatResponse?> AnswerToAsync(ApiCall call, byte[] line)
     {
         try
         {
             // Only for itself: the caller's role may have changed since the stream began.
             return JsonSerializer.Deserialize(line, Default.HeartbeatRequest) is { } request && request.NodeId == call.Caller.NodeId
-                ? JsonSerializer.SerializeToUtf8Bytes(await HearAsync(call, request), Default.HeartbeatResponse)
-                : [];
+                ? await HearAsync(call, request)
+                : null;
         }
         catch (Exception e) when (e is RegistryException or JsonException)
         {
-            return [];
+            return null;
         }
     }
 }

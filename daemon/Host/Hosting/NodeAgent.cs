@@ -60,7 +60,7 @@ internal sealed class NodeAgent : IAsyncDisposable
         follower.Traced += message => traces.Heard(message, id);
         follower.Load();
         Local = new NodeContext(membership, follower, events, time);
-        Host = new HostWatch(Local, options);
+        Host = new HostWatch(Local, options, () => _monitor!.HostVersion);
         Journal = new EndpointJournal(new JournalFiles(options.State, time), follower, time);
         Journal.Resume();
         PeerProber = new PeerProber(id, follower, new(options.State), () => Reconciler!.Wake(), tell, time);
@@ -103,7 +103,7 @@ internal sealed class NodeAgent : IAsyncDisposable
         Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, () => Composer!.Compose(), time, loggers.CreateLogger<Heartbeat>());
         var contact = new ManagerContact(
             () => Heartbeat.Acknowledged, () => Heartbeat.Trouble is not null, options.HeartbeatInterval, time)
-        { IsDiverged = () => follower.Divergence is not null };
+        { IsDiverged = () => follower.Divergence is not null, Pause = () => registry.Pause };
         var tunnels = new TunnelReadiness(() => TunnelDevices.Read(ObjectNames.TunnelNetns(id)).Values.SelectMany(device => device.Peers),
             new TunnelEcho(ObjectNames.TunnelNetns(id), time).AnsweringAsync, time);
         var remotes = new RemoteReadiness(registry, follower, contact, tunnels, loggers.CreateLogger<RemoteReadiness>());
@@ -334,5 +334,7 @@ internal sealed class NodeAgent : IAsyncDisposable
         // In a large cluster every change would bring the managers a heartbeat of each node; the next regular one tells it, too.
         if (Follower.Current.Nodes.Count <= MaxEagerNodes)
             Heartbeat.Wake();
+        else if (outcome.HasNewNetworkPlan)
+            Heartbeat.SkipPause();
     }
 }

@@ -28,7 +28,7 @@ internal sealed class CutOff(string state, SnapshotFollower follower, Reconciler
 
     /// <summary>Since a manager with a majority has answered, as far as is known.</summary>
     private TimeSpan Silence =>
-        heartbeat.Acknowledged is > 0 and var at ? time.GetElapsedTime(at) : _before + time.GetElapsedTime(_started);
+        heartbeat.Acknowledged is > 0 and var at ? time.GetElapsedTime(at) - heartbeat.Pause : _before + time.GetElapsedTime(_started);
 
     /// <summary>Takes up where the daemon before this one ended. Before the first application: nothing stopped comes back by a
     /// restart.</summary>

@@ -104,12 +104,15 @@ internal sealed partial class DataPlane(
         var known = !whole && input.HasSameFacts(_applied!.Input) ? _applied : null;
         var overlayNext = OverlayPlanner.Plan(input, known is null ? null : (known.Input, known.Overlay));
         var vipNext = VipPlanner.Plan(input, known is null ? null : (known.Input, known.Vip));
+        if (!repairing)
+            _rounds.NoteChange();
         var turn = resync.Periodic && !whole ? _rounds.Next(overlayNext.Networks.Select(n => n.Name), snapshot.Revision) : null;
         var scope = resync.Notified with
         {
             Host = resync.Periodic || resync.Notified.Host,
             Networks = resync.Notified.Networks.Union(_troubledNetworks).Union(turn?.Networks ?? []),
         };
+        var hasNewNetworkPlan = _applied?.Overlay.Networks.SequenceEqual(overlayNext.Networks, ReferenceEqualityComparer.Instance) != true;
         // Until it is through: a fault on the way leaves what nobody remembers.
         _troubled = true;
         var pass = new Pass(input, whole, scope, repairing, errors);
@@ -153,6 +156,7 @@ internal sealed partial class DataPlane(
         {
             Revision = snapshot.Revision,
             ComparedRevision = whole ? snapshot.Revision : turn?.Completes,
+            HasNewNetworkPlan = hasNewNetworkPlan,
             Errors = errors,
             Ready = pass.Ready,
             Gone = [.. pass.Gone],

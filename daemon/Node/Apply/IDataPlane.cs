@@ -34,6 +34,9 @@ public sealed record ApplyOutcome
     /// <summary>Set when a round of resyncs has ended: everything was compared with the kernel at this revision or later.</summary>
     public long? ComparedRevision { get; init; }
 
+    /// <summary>A network of this node was planned again, so another node may be waiting to hear that it was applied.</summary>
+    public bool HasNewNetworkPlan { get; init; }
+
     /// <summary>Errors by the id of the object they are about; the key "" is for what belongs to none.</summary>
     public IReadOnlyDictionary<string, string> Errors { get; init; } = new Dictionary<string, string>();
 

@@ -17,10 +17,11 @@ public sealed partial class Heartbeat(
     private const string Name = "heartbeat";
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(3);
 
-    // Each heartbeat repeats all floating VIP reports. Without a pause, a series of changes would send and store them once for each change.
-    private static readonly TimeSpan PausePerReport = TimeSpan.FromMilliseconds(0.25);
+    // Each heartbeat repeats all floating VIP reports. Without a gap, a series of changes would send and store them once for each change.
+    private static readonly TimeSpan GapPerReport = TimeSpan.FromMilliseconds(0.25);
     private readonly LoopThread _thread = new(Name, ThreadPriority.Highest);
     private volatile string? _trouble;
+    private volatile bool _skipsPause;
     private readonly TaskCompletionSource _firstAnswer = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _acknowledged;
     private int _reports;
@@ -36,6 +37,9 @@ public sealed partial class Heartbeat(
 
     /// <summary>Timestamp of the newest beat that a manager with a majority has answered, taken before it was sent; 0: none yet.</summary>
     public long Acknowledged => Volatile.Read(ref _acknowledged);
+
+    /// <inheritdoc cref="RegistryClient.Pause"/>
+    public TimeSpan Pause => client.Pause;
 
     /// <summary>How far this node's clock is ahead of the manager's that answered last, in milliseconds; null: none has.</summary>
     public double? ClockSkewMs { get; private set; }
@@ -63,23 +67,29 @@ public sealed partial class Heartbeat(
     /// <summary>Beats now: something worth telling has happened.</summary>
     public void Wake() => _thread.Wake();
 
+    /// <summary>Sends the next heartbeat after the usual interval, even if the manager has granted a pause.</summary>
+    public void SkipPause() => _skipsPause = true;
+
     public void Dispose() => _thread.Stop();
 
     private void Run()
     {
         while (!_thread.IsStopping)
         {
+            _skipsPause = false;
             // The next heartbeat is due all the same: managers take a node without heartbeats for dead.
             Supervisor.Guard(Name, "", () => BeatAsync().GetAwaiter().GetResult());
             var before = Stopwatch.GetTimestamp();
-            var pause = PausePerReport * _reports < interval ? PausePerReport * _reports : interval;
-            if (pause.TotalMilliseconds >= 1)
-                Thread.Sleep(pause);
-            var early = _thread.Wait(interval - pause);
+            var gap = GapPerReport * _reports < interval ? GapPerReport * _reports : interval;
+            if (gap.TotalMilliseconds >= 1)
+                Thread.Sleep(gap);
+            var early = _thread.Wait(interval - gap);
             LatenessMs = early ? 0 : Math.Max(0, (Stopwatch.GetElapsedTime(before) - interval).TotalMilliseconds);
             if (!early)
                 DaemonInstruments.HeartbeatLateness.Record(LatenessMs / 1000);
             WorstLatenessMs = Math.Max(WorstLatenessMs, LatenessMs);
+            for (var left = client.Pause; !early && !_skipsPause && left > TimeSpan.Zero; left -= interval)
+                early = _thread.Wait(left < interval ? left : interval);
         }
     }
 
@@ -90,7 +100,7 @@ public sealed partial class Heartbeat(
         {
             using var timeout = new CancellationTokenSource(CallTimeout, time);
             var sent = time.GetTimestamp();
-            var request = compose() with { LatenessMs = LatenessMs, UnixMs = time.GetUtcNow().ToUnixTimeMilliseconds() };
+            var request = compose() with { CanPause = true, LatenessMs = LatenessMs, UnixMs = time.GetUtcNow().ToUnixTimeMilliseconds() };
             _reports = request.VipReports?.Count ?? 0;
             var answer = await client.HeartbeatAsync(request, timeout.Token);
             if (answer.Stale != true)

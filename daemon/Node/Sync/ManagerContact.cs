@@ -18,6 +18,9 @@ internal sealed class ManagerContact(Func<long> acknowledged, Func<bool> isFaili
     /// <summary>Whether the managers refuse this node's writes, although they answer its heartbeats.</summary>
     public Func<bool> IsDiverged { get; init; } = () => false;
 
+    /// <inheritdoc cref="RegistryClient.Pause"/>
+    public Func<TimeSpan> Pause { get; init; } = () => TimeSpan.Zero;
+
     /// <summary>No manager with a majority has answered lately, or since the last write failed.</summary>
     public bool IsAway
     {
@@ -25,7 +28,7 @@ internal sealed class ManagerContact(Func<long> acknowledged, Func<bool> isFaili
         {
             var last = Math.Max(acknowledged(), Volatile.Read(ref _succeeded));
             return IsDiverged() || Volatile.Read(ref _failed) > last || (last == 0 && isFailing())
-                || time.GetElapsedTime(Math.Max(last, _started)) > interval + WriteTimeout;
+                || time.GetElapsedTime(Math.Max(last, _started)) > interval + Pause() + WriteTimeout;
         }
     }
 

@@ -25,12 +25,15 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(8),
         HeartbeatTimeout = TimeSpan.FromSeconds(1.5), StoreJoinTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan StartPause = TimeSpan.FromMilliseconds(200), StreamedHeartbeatTimeout = TimeSpan.FromSeconds(1.25);
-    private const int MaxStarts = 10;
+    private const int MaxStarts = 10, MaxPauseMs = 60_000;
     private long _lastAnswer;
     private volatile HeartbeatChannel? _heartbeats;
 
     /// <summary>Timestamp of the last answer of a manager that was no refusal; 0: none yet.</summary>
     public long LastAnswer => Volatile.Read(ref _lastAnswer);
+
+    /// <summary>The <see cref="HeartbeatResponse.PauseMs"/> of the last answer. It extends every timeout for the managers.</summary>
+    public TimeSpan Pause { get; private set; }
 
     /// <summary>Null where any daemon may write.</summary>
     public OwnSession? Session => session;
@@ -93,6 +96,7 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
             request = request with { Session = session?.Claim, Name = session?.Place?.Name, Address = session?.Place?.Address };
             var answer = await HeartbeatOnStreamAsync(request, cancellation)
                 ?? (await SendUnaskedAsync(AgentsApi.Heartbeat.For(request.NodeId), request, cancellation, HeartbeatTimeout)).Item1;
+            Pause = TimeSpan.FromMilliseconds(Math.Clamp(answer.PauseMs, 0, MaxPauseMs));
             session?.Heard(answer);
             return answer;
         }

@@ -21,7 +21,7 @@ public sealed partial class SnapshotFollower(
     private const long FirstIncarnation = 1;
 
     // Heartbeats come each second; a stream silent for longer is dead although its connection may not know it.
-    private static readonly TimeSpan Silence = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan UsualSilence = TimeSpan.FromSeconds(5);
     private static readonly Backoff Reconnect = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(2));
     private static readonly TimeSpan SaveDelay = TimeSpan.FromMilliseconds(200);
 
@@ -61,7 +61,9 @@ public sealed partial class SnapshotFollower(
     public bool Synced { get; private set; }
 
     public TimeSpan? SinceContact =>
-        Math.Max(Volatile.Read(ref _lastContact), client.LastAnswer) is var stamp and not 0 ? time.GetElapsedTime(stamp) : null;
+        Math.Max(Volatile.Read(ref _lastContact), client.LastAnswer) is var stamp and not 0
+            ? TimeSpan.FromTicks(Math.Max(0, (time.GetElapsedTime(stamp) - client.Pause).Ticks))
+            : null;
 
     public bool IsFollowing => Volatile.Read(ref _lastContact) is var stamp and not 0 && time.GetElapsedTime(stamp) < Silence;
 
@@ -85,6 +87,8 @@ public sealed partial class SnapshotFollower(
     public Task Confirmed => _confirmed.Task;
 
     public Task Changed => _changed.Next;
+
+    private TimeSpan Silence => UsualSilence + client.Pause;
 
     /// <summary>Reads the file of the run before.</summary>
     public void Load()

@@ -15,7 +15,7 @@ using OverlayNet.TestHarness.Managers;
 namespace OverlayNet.ClusterTests.Managers;
 
 /// <summary>
-/// One real manager, and agents that are light: each has a certificate, a watch stream over TLS with a heartbeat a second on it, but
+/// One real manager, and agents that are light: each has a certificate, a watch stream over TLS with its heartbeats on it, but
 /// no kernel to program. They begin at the registry's revision, as an agent does that has its file.
 /// </summary>
 public sealed class RegistryScale(ITestOutputHelper output)
@@ -69,7 +69,7 @@ public sealed class RegistryScale(ITestOutputHelper output)
         await waiting;
         Wait.Until("every node is ready", () => node.Get("/v1/nodes").AsArray().All(one => (string?)one!["state"] == "ready"),
             TimeSpan.FromMinutes(5));
-        output.WriteLine($"{watch.Elapsed.TotalSeconds:0.0} s: every agent follows and sends a heartbeat a second");
+        output.WriteLine($"{watch.Elapsed.TotalSeconds:0.0} s: every agent follows and sends heartbeats");
 
         var cpu = Cpu(node.Pid);
         var measured = Stopwatch.StartNew();
@@ -169,6 +169,7 @@ public sealed class RegistryScale(ITestOutputHelper output)
         private readonly List<Task> _running = [];
         private long _last;
         private int _lines;
+        private volatile int _pauseMs;
         private volatile Stream? _stream;
 
         private LightAgent(string nodeId, X509Certificate2 certificate, ClusterNode manager, NetworkNamespace ns)
@@ -261,7 +262,10 @@ public sealed class RegistryScale(ITestOutputHelper output)
                     while (await reader.ReadLineAsync(_stop.Token) is { } line)
                     {
                         if (line[0] == '!')
+                        {
+                            _pauseMs = line.Length > 1 ? (int?)JsonNode.Parse(line[1..])!["pauseMs"] ?? 0 : _pauseMs;
                             continue;
+                        }
                         var at = Stopwatch.GetTimestamp();
                         Interlocked.Increment(ref _lines);
                         // Light: the revision alone is read, which comes before what changed.
@@ -285,12 +289,13 @@ public sealed class RegistryScale(ITestOutputHelper output)
         private async Task BeatAsync()
         {
             await Task.Delay(Random.Shared.Next(1000), CancellationToken.None);
-            using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));
-            while (await timer.WaitForNextTickAsync(_stop.Token))
+            while (true)
             {
+                await Task.Delay(1000, _stop.Token);
+                await Task.Delay(_pauseMs, _stop.Token);
                 try
                 {
-                    var beat = FormattableString.Invariant($"{{\"nodeId\":\"{NodeId}\",\"appliedRevision\":{Last}}}\n");
+                    var beat = FormattableString.Invariant($"{{\"nodeId\":\"{NodeId}\",\"appliedRevision\":{Last},\"canPause\":true}}\n");
                     if (_stream is { } stream)
                         await stream.WriteAsync(Encoding.ASCII.GetBytes(beat), _stop.Token);
                 }

@@ -20,17 +20,18 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             throw Refuse.NodeUnknown(heartbeat.NodeId);
         if (node.Witness)
             heartbeat = WitnessRules.WithoutDataPlane(heartbeat);
+        var pause = HeartbeatPause.Of(node, heartbeat, core.Current.Nodes.Count);
         var isNext = Judge(node, heartbeat, from) == SessionVerdict.Next;
         // Nobody is to be taken for the node before that is written down, which needs a majority.
         if (isNext && core.Replica.IsStale)
-            return Answer(node, heartbeat, core.Current.Revision) with { Session = 0 };
+            return Answer(node, heartbeat, core.Current.Revision, TimeSpan.Zero) with { Session = 0 };
         if (!isNext)
-            liveness.Heard(heartbeat);
+            liveness.Heard(heartbeat, pause);
         string? problem = null;
         if (!isNext && ReferenceEquals(WithNews(node, heartbeat, isNext), node) && !NodeIdentityClaims.IsElsewhere(node, heartbeat))
         {
             await _reports.TakeAsync(heartbeat, cancel);
-            return Answer(node, heartbeat, core.Current.Revision);
+            return Answer(node, heartbeat, core.Current.Revision, pause);
         }
         var written = await core.WriteAsync(
             draft =>
@@ -47,7 +48,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
                 return after;
             }, cancel);
         if (isNext)
-            liveness.Heard(heartbeat);
+            liveness.Heard(heartbeat, pause);
         if (!written.Value.Address.Equals(node.Address) || written.Value.Name != node.Name)
             core.Record(Kinds.Node, "move", written.Value.Name, node.Name, written.Revision,
                 $"node changed from {node.Name} at {node.Address} to {written.Value.Name} at {written.Value.Address}");
@@ -61,7 +62,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
                 $"the underlay's MTU is {written.Value.UnderlayMtu}; networks without --mtu follow the narrowest node");
         WarnOfRoutes(written.Value, node);
         await _reports.TakeAsync(heartbeat, cancel);
-        return Answer(written.Value, heartbeat, written.Revision) with { Problem = problem };
+        return Answer(written.Value, heartbeat, written.Revision, pause) with { Problem = problem };
     }
 
     /// <summary>Since a node's daemon was last heard of, by this manager or by another; null: never.</summary>
@@ -130,8 +131,9 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         return true;
     }
 
-    private HeartbeatResponse Answer(Node node, HeartbeatRequest heartbeat, long revision) => new()
+    private HeartbeatResponse Answer(Node node, HeartbeatRequest heartbeat, long revision, TimeSpan pause) => new()
     {
+        PauseMs = (int)pause.TotalMilliseconds,
         Revision = revision,
         State = node.State,
         UnixMs = core.Time.GetUtcNow().ToUnixTimeMilliseconds(),

@@ -24,6 +24,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     private long _listeningSince = time.GetTimestamp();
     private long _lastLook = time.GetTimestamp();
 
+    /// <param name="At">When it came, plus its <see cref="HeartbeatPause"/>. Silence counts from there, which extends every timeout.</param>
     /// <param name="Direct">Sent to this manager, not told by another.</param>
     /// <param name="SkewMs">How far the node's clock is ahead of this manager's; null: not known.</param>
     internal sealed record LastHeartbeat(long At, long AppliedRevision, double LatenessMs, string Trust, string Issuer, bool Direct = true,
@@ -38,12 +39,12 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
 
     private TimeSpan CurrentTimeout => AreManyReconnecting(timeout) ? timeout * MaxTimeoutsInWave : timeout;
 
-    public void Heard(HeartbeatRequest heartbeat)
+    public void Heard(HeartbeatRequest heartbeat, TimeSpan pause = default)
     {
         CountReturn(Silence(heartbeat.NodeId));
+        var at = time.GetTimestamp() + (long)(pause.TotalSeconds * time.TimestampFrequency);
         _heartbeats[heartbeat.NodeId] =
-            new LastHeartbeat(time.GetTimestamp(), heartbeat.AppliedRevision, heartbeat.LatenessMs, heartbeat.Trust,
-            heartbeat.Issuer,
+            new LastHeartbeat(at, heartbeat.AppliedRevision, heartbeat.LatenessMs, heartbeat.Trust, heartbeat.Issuer,
             SkewMs: heartbeat.UnixMs > 0 ? SkewOf(heartbeat) : null,
             FailingNetworks: heartbeat.FailingNetworks, Observations: heartbeat.Observations);
         WakeWaiters(heartbeat.NodeId);
@@ -65,7 +66,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
         var at = time.GetTimestamp() - (long)(heartbeat.AgeMs / 1000 * time.TimestampFrequency);
         var told = new LastHeartbeat(at, heartbeat.AppliedRevision, heartbeat.LatenessMs, heartbeat.Trust, heartbeat.Issuer, Direct: false,
             FailingNetworks: heartbeat.FailingNetworks, Observations: heartbeat.Observations, IsRelayed: isRelayed);
-        CountReturn(Silence(heartbeat.NodeId) - time.GetElapsedTime(at));
+        CountReturn(Silence(heartbeat.NodeId) - Since(at));
         var applied = Last(heartbeat.NodeId)?.AppliedRevision;
         // Waiters ask the other managers again when they wake up, so an answer without progress must not wake them.
         if (_heartbeats.AddOrUpdate(heartbeat.NodeId, told, (_, known) => known.At >= at ? known : told).AppliedRevision != applied)
@@ -78,6 +79,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
         var heartbeats = new List<NodeBeat>();
         foreach (var (id, heartbeat) in _heartbeats)
         {
+            // Negative during a pause, which the other managers then observe too.
             var age = time.GetElapsedTime(heartbeat.At);
             if (heartbeat.Direct && age < timeout * 2)
                 heartbeats.Add(new NodeBeat
@@ -103,14 +105,14 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
         // Before the heartbeat is read, so that one arriving in between is not missed.
         var next = _nextHeartbeats.GetOrAdd(node.Id, _ => new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
         return Last(node.Id) is { } heartbeat
-            ? new NodeProgress(node, heartbeat.AppliedRevision, time.GetElapsedTime(heartbeat.At), heartbeat.Direct, next)
+            ? new NodeProgress(node, heartbeat.AppliedRevision, Since(heartbeat.At), heartbeat.Direct, next)
             : new NodeProgress(node, 0, node.State == NodeState.Ready ? Silence(node.Id) : TimeSpan.MaxValue, Direct: false, next);
     }
 
-    public TimeSpan? SinceHeard(string nodeId) => Last(nodeId) is { } heartbeat ? time.GetElapsedTime(heartbeat.At) : null;
+    public TimeSpan? SinceHeard(string nodeId) => Last(nodeId) is { } heartbeat ? Since(heartbeat.At) : null;
 
     /// <summary>How long a node has been silent while this manager listened.</summary>
-    public TimeSpan Silence(string nodeId) => time.GetElapsedTime(Math.Max(Last(nodeId)?.At ?? 0, Volatile.Read(ref _listeningSince)));
+    public TimeSpan Silence(string nodeId) => Since(Math.Max(Last(nodeId)?.At ?? 0, Volatile.Read(ref _listeningSince)));
 
     public void Forget(string nodeId)
     {
@@ -150,6 +152,8 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     /// <summary>Whether many nodes are returning that had nearly or fully used up a timeout. Counts from the first call with it.</summary>
     internal bool AreManyReconnecting(TimeSpan period) =>
         _waves.GetOrAdd(period, _ => new ReconnectWave(time, period * 2 / 3, timeout / 3, timeout * MaxTimeoutsInWave)).IsUnderWay;
+
+    private TimeSpan Since(long timestamp) => TimeSpan.FromTicks(Math.Max(0, time.GetElapsedTime(timestamp).Ticks));
 
     private void CountReturn(TimeSpan silence)
     {

@@ -152,7 +152,7 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
                 continue;
             var (carrier, sent) = (_watchers > FewWatchers ? pending : null, (Incarnation: incarnation, Revision: next.Value - 1));
             carrier?.Offer(() => KeepaliveAt(sent.Incarnation, sent.Revision));
-            var hasChanged = await HappensAsync(more, carrier is null ? KeepaliveInterval : HeartbeatWait, time, cancel);
+            var hasChanged = await HappensAsync(more, carrier is null ? KeepaliveInterval : HeartbeatWait + carrier.Pause, time, cancel);
             // An empty piece still lets the caller end the stream.
             yield return carrier?.Withdraw() == true || hasChanged ? default : KeepaliveAt(sent.Incarnation, sent.Revision);
         }

@@ -9,6 +9,9 @@ internal sealed class PendingKeepalive
     private volatile Func<byte[]>? _line;
     private volatile bool _wasTaken;
 
+    /// <summary>The agent's <see cref="HeartbeatPause"/>.</summary>
+    public TimeSpan Pause { get; set; }
+
     public void Offer(Func<byte[]> line) => (_wasTaken, _line) = (false, line);
 
     /// <returns>Whether it was sent since <see cref="Offer"/>.</returns>
