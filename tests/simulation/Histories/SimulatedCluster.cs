@@ -141,6 +141,9 @@ internal sealed class SimulatedCluster : IAsyncDisposable
         await CompleteAsync(created);
         if (!created.IsCompletedSuccessfully || !created.Result || !await World.RunAsync(4, () => Unconverged() is null))
             return false;
+        // Most repairs come after the last step, so nothing else would ask the repaired registry for an address.
+        if (manager.Daemon!.Registry!.Current.Networks.Values.MinBy(network => network.Name, StringComparer.Ordinal) is { } oldest)
+            await CompleteAsync(Operator.CreateServiceAsync(manager, oldest));
         var tokens = manager.CallAsync(TokensApi.Show);
         await World.RunAsync(20, () => tokens.IsCompleted);
         if (!tokens.IsCompletedSuccessfully)
