@@ -1,6 +1,7 @@
 """Three nodes with ten networks. Each network has three services, with one container on each node."""
 # bench/lib/measure.py has no annotations.
 # mypy: allow-untyped-calls
+import os
 import shutil
 import statistics
 import sys
@@ -55,10 +56,13 @@ def percent_of_a_core(subjects: dict[str, list[int]]) -> dict[str, float]:
 def main() -> None:
     with measure.cluster("onid", 3) as cluster:
         docker = f"{cluster.directory}/docker"
+        # The mounts of 'ip netns exec' hide the cgroups.
+        dockerd = f"nsenter --target {os.getpid()} --mount unshare --mount {shutil.which('dockerd')}"
         roots = {
-            "Consul agent": start_peer(cluster, "consul", f"{shutil.which('consul')} agent -dev -log-level=err"),
-            "dockerd": start_peer(cluster, "dockerd", f"unshare --mount {shutil.which('dockerd')} --data-root {docker}/data "
-                                  f"--exec-root {docker}/exec --pidfile {docker}.pid -H unix://{docker}.sock --storage-driver vfs"),
+            "Consul agent": start_peer(cluster, "consul", f"{shutil.which('consul')} agent -server -bootstrap -bind 127.0.0.1 "
+                                       f"-data-dir {cluster.directory}/consul"),
+            "dockerd": start_peer(cluster, "dockerd", f"{dockerd} --data-root {docker}/data --exec-root {docker}/exec "
+                                  f"--pidfile {docker}.pid -H unix://{docker}.sock --storage-driver vfs"),
             "worker": cluster.nodes[1].pid,
             "manager": cluster.nodes[0].pid,
         }

@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Kernel;
+using OverlayNet.TestHarness;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Balancers.Nft;
 
