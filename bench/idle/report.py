@@ -70,7 +70,7 @@ def main() -> None:
         time.sleep(ROUND_SECONDS)
         subjects = {name: family(pid) for name, pid in roots.items()}
         rounds = [percent_of_a_core(subjects) for _ in range(1 if "--quick" in sys.argv else 3)]
-        figures = {}
+        figures: dict[str, float] = {}
         for name, pids in subjects.items():
             cpu = [one[name] for one in rounds]
             figures |= {

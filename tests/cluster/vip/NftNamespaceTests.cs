@@ -48,7 +48,8 @@ public sealed class NftNamespaceTests
 
             Assert.Equal(isRepairedAtOnce ? 0 : 1, change.Updated.Count);
             Assert.Equal(isRepairedAtOnce ? [] : [true], resync.Changes.Select(one => one.Repaired));
-            Assert.Equal(0, new NftNamespace(container.Path, isNetwork: false, closer).Sync([image], observe: true, isResync: true).Written);
+            var observer = new NftNamespace(container.Path, isNetwork: false, closer);
+            Assert.Equal(0, observer.Sync([image], observe: true, isResync: true).Written);
         });
 
     /// <param name="hosts">The last bytes of the service VIPs.</param>
@@ -60,6 +61,6 @@ public sealed class NftNamespaceTests
         Netns = "",
         Subnet4 = IPNetwork.Parse("10.5.0.0/24"),
         Services =
-            [.. hosts.Select(host => new VipService { Id = $"s{host}", Name = $"s{host}", Addresses = [IPAddress.Parse($"10.5.0.{host}")] })],
+            [.. hosts.Select(n => new VipService { Id = $"s{n}", Name = $"s{n}", Addresses = [IPAddress.Parse($"10.5.0.{n}")] })],
     };
 }
