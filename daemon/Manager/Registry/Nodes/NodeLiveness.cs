@@ -24,7 +24,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     private long _listeningSince = time.GetTimestamp();
     private long _lastLook = time.GetTimestamp();
 
-    /// <param name="At">When it came, plus its <see cref="HeartbeatPause"/>. Silence counts from there, which extends every timeout.</param>
+    /// <param name="At">When it came, plus its <see cref="HeartbeatPause"/>. Counting silence from there extends every timeout.</param>
     /// <param name="Direct">Sent to this manager, not told by another.</param>
     /// <param name="SkewMs">How far the node's clock is ahead of this manager's; null: not known.</param>
     internal sealed record LastHeartbeat(long At, long AppliedRevision, double LatenessMs, string Trust, string Issuer, bool Direct = true,
