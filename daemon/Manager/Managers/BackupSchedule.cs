@@ -62,7 +62,9 @@ internal sealed partial class BackupSchedule(
             && (number != saved.Generation || !((time.GetUtcNow().UtcDateTime - saved.TakenAt)?.Duration() < Interval));
         if ((isDue || current != saved.Trust) && await TryAsync(stop))
             _saved = new(time.GetUtcNow().UtcDateTime, current, number);
-        return Failure is null ? Period : Retry;
+        if (Failure is not null)
+            await Task.Delay(Retry, time, stop);
+        return Period;
     })
     { IsFixedRate = true };
 
