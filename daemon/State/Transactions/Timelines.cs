@@ -45,8 +45,18 @@ internal sealed record Timelines(long Incarnation, ImmutableList<(string Key, lo
         new(Incarnation, revision, Own.ToDictionary(one => one.Key[Prefix.Length..], one => one.Revision));
 
     /// <summary>Adds the start of a timeline to a transaction, and removes old ones.</summary>
+    /// <remarks>
+    /// Each start guards and writes the one before. An etcd member that follows the log with other data then takes no further start, so
+    /// its revisions keep a name of their own.
+    /// </remarks>
     public void Begin(Draft draft, string id)
     {
+        if (Starts is [.., var (last, _)])
+        {
+            draft.GuardUnchanged(last);
+            if (last.StartsWith(Prefix, StringComparison.Ordinal))
+                draft.Mark(last, last[Prefix.Length..]);
+        }
         draft.Mark(Prefix + id, id);
         foreach (var (key, _) in Starts.Except(Own.TakeLast(MaxKept)))
             draft.Release(key);

@@ -71,14 +71,17 @@ internal sealed class FakeRaft(Func<FakeMember, FakeMember, bool> canPeer, TimeP
         Elect(next, leader.Data.Term + 1);
     }
 
+    /// <summary>Each leader stalls for long enough to cause an election, and wins it.</summary>
+    public void Reelect() => _running.FindAll(member => member.Leader == member).ForEach(leader => MoveLeader(leader, leader.Id));
+
     private static bool IsMajority(LogEntry log, IEnumerable<FakeMember> members) =>
         members.Count(one => log.Members.Exists(member => member.ID == one.Id && !member.IsLearner)) * 2
             > log.Members.Count(member => !member.IsLearner);
 
     private static void Replicate(FakeMember leader, FakeMember member, LogEntry entry)
     {
-        if (member.Log != entry)
-            member.Data = member.Data with { Log = entry, Term = leader.Data.Term };
+        if (member.Log.Index != entry.Index)
+            member.Data = member.Data with { Log = entry.AppliedTo(member.Log), Term = leader.Data.Term };
         leader.Confirmed[member.Id] = entry.Index;
     }
 
@@ -92,10 +95,10 @@ internal sealed class FakeRaft(Func<FakeMember, FakeMember, bool> canPeer, TimeP
             member.Leader = null;
         foreach (var member in reachable.Where(member => member.Leader is null))
         {
-            // A contradicting member crashes or hangs, depending on where its log differs.
-            if (!leader.Log.Continues(member.Log) && (member.IsReady || member.Log.Index % 2 == 0))
+            // A contradicting member crashes, hangs or follows with other data, depending on where its log differs.
+            if (!leader.Log.SeemsToContinue(member.Log) && (member.IsReady || member.Log.Index % 2 == 0))
                 member.Exit("panic: entry conflicts with a committed entry");
-            else if (!leader.Log.Continues(member.Log))
+            else if (!leader.Log.SeemsToContinue(member.Log))
                 continue;
             else if (leader.Confirmed.GetValueOrDefault(member.Id) > member.Log.Index)
                 member.Exit("panic: tocommit is out of range. Was the raft log corrupted, truncated, or lost?");

@@ -10,12 +10,19 @@ internal sealed class LogEntry
 {
     private static readonly Comparer<KeyValue> ByKey = Comparer<KeyValue>.Create((a, b) => a.Key.Span.SequenceCompareTo(b.Key.Span));
 
+    // Makes the same entry after another one.
+    private readonly Func<LogEntry, LogEntry> _apply = previous => previous;
+
     private LogEntry()
     {
     }
 
-    private LogEntry(LogEntry previous, long term) => (Previous, Index, Term, Revision, Compacted, Keys, Members, Removed) =
-        (previous, previous.Index + 1, term, previous.Revision, previous.Compacted, previous.Keys, previous.Members, previous.Removed);
+    private LogEntry(LogEntry previous, long term, Func<LogEntry, LogEntry> apply)
+    {
+        (Previous, Index, Term, _apply) = (previous, previous.Index + 1, term, apply);
+        (Revision, Compacted, Keys) = (previous.Revision, previous.Compacted, previous.Keys);
+        (Members, Removed) = (previous.Members, previous.Removed);
+    }
 
     /// <summary>Every log begins with it.</summary>
     public static LogEntry Empty { get; } = new();
@@ -37,18 +44,30 @@ internal sealed class LogEntry
     // In the order of their bytes.
     private KeyValue[] Keys { get; init; } = [];
 
-    public LogEntry Next(long term) => new(this, term);
+    public LogEntry Next(long term) => new(this, term, other => other.Next(term));
 
-    public LogEntry WithMembers(long term, ImmutableList<Member> members) => new(this, term)
+    public LogEntry WithMembers(long term, ImmutableList<Member> members) => new(this, term, other => other.WithMembers(term, members))
     {
         Members = members,
         Removed = Removed.AddRange(Members.Select(member => member.ID).Except(members.Select(member => member.ID))),
     };
 
-    public LogEntry Compact(long term, long revision) => new(this, term) { Compacted = revision };
+    public LogEntry Compact(long term, long revision) => new(this, term, other => other.Compact(term, revision)) { Compacted = revision };
 
     /// <summary>Whether this log has all of another.</summary>
     public bool Continues(LogEntry other) => Back(entry => entry.Index <= other.Index) == other;
+
+    /// <summary>Whether Raft takes this log to have all of another. It compares only the term at the other's last index.</summary>
+    public bool SeemsToContinue(LogEntry other) => Index >= other.Index && Back(entry => entry.Index <= other.Index).Term == other.Term;
+
+    /// <summary>What a member has once it has applied the entries that come after its own.</summary>
+    public LogEntry AppliedTo(LogEntry own)
+    {
+        var missing = new Stack<LogEntry>();
+        for (var entry = this; entry.Index > own.Index; entry = entry.Previous!)
+            missing.Push(entry);
+        return missing.Aggregate(own, (previous, entry) => entry.Previous == previous ? entry : entry._apply(previous));
+    }
 
     public bool Has(string key) => Find(ByteString.CopyFromUtf8($"{EtcdStore.DefaultPrefix}{EtcdStore.KeySpace}{key}")) is not null;
 
@@ -73,13 +92,14 @@ internal sealed class LogEntry
         return new RangeResponse { Kvs = { found[..count] }, More = count < found.Count, Count = found.Count };
     }
 
-    /// <returns>The entry that the transaction appends, or this one if it changes nothing.</returns>
+    /// <returns>The entry that the transaction appends, or this one if it only reads.</returns>
     public (LogEntry Entry, TxnResponse Answer) Transact(long term, TxnRequest request)
     {
         var events = new List<Event>();
         var answer = Evaluate(request, events);
+        LogEntry Apply(LogEntry other) => other.Transact(term, request).Entry;
         if (events.Count == 0)
-            return (this, answer);
+            return (request.Success.All(operation => operation.RequestRange is not null) ? this : new(this, term, Apply), answer);
         var keys = Keys.ToList();
         foreach (var change in events)
         {
@@ -89,7 +109,7 @@ internal sealed class LogEntry
             if (change.Type == Event.Types.EventType.Put)
                 keys.Insert(at >= 0 ? at : ~at, change.Kv);
         }
-        return (new LogEntry(this, term) { Revision = Revision + 1, Keys = [.. keys], Events = events }, answer);
+        return (new LogEntry(this, term, Apply) { Revision = Revision + 1, Keys = [.. keys], Events = events }, answer);
     }
 
     private TxnResponse Evaluate(TxnRequest request, List<Event> events)

@@ -27,6 +27,8 @@ internal sealed class Faults(World world)
         world.Lan.Raft.Settle();
     });
 
+    public void Election() => Happen("etcd holds an election", world.Lan.Raft.Reelect);
+
     public void Heal() => Happen("all faults end", () => world.Hosts.ForEach(host =>
     {
         (host.Machine.ClosedPorts, host.Disk.IsFull) = ([], false);
@@ -48,6 +50,7 @@ internal sealed class Faults(World world)
         world.NoteSplit();
         // No node's copy has the tokens, so only another manager could show that a rotation was lost.
         world.Ledger.Revoked.Clear();
+        world.Ledger.Undecided.Clear();
         hosts.ForEach(Boot);
     }
 
@@ -55,6 +58,7 @@ internal sealed class Faults(World world)
     public void LoseStore(Host host, bool isDamaged = false)
     {
         Happen($"the store of {host.Name} is {(isDamaged ? "damaged" : "deleted")}", host.PowerOff);
+        world.Ledger.Undecided.Clear();
         host.Disk.IsFull = false;
         foreach (var (key, data) in host.Disk.Stores.ToList())
             host.Disk.Stores[key] = data with { IsDamaged = true };
@@ -69,6 +73,7 @@ internal sealed class Faults(World world)
     public void Destroy(Host host)
     {
         Happen($"{host.Name} gets an empty disk", host.PowerOff);
+        world.Ledger.Undecided.Clear();
         host.Disk.Wipe();
         Boot(host);
     }

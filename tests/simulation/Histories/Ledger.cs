@@ -17,6 +17,12 @@ internal sealed class Ledger
     /// <summary>Rotated worker tokens and the ids of revoked catalog tokens, of whose return the operator has not been warned.</summary>
     public HashSet<string> Revoked { get; } = [];
 
+    /// <summary>
+    /// The keys of objects that were made, and the worker tokens that were rotated, since the operator's last choice and the last loss
+    /// of data. The daemon must not decide against them, whatever it says.
+    /// </summary>
+    public HashSet<string> Undecided { get; } = [];
+
     /// <summary>The last generation whose copies a restore or the choice of a history has discarded.</summary>
     public long ChosenUpTo { get; set; }
 
@@ -34,6 +40,12 @@ internal sealed class Ledger
 
     /// <summary>The commands that were taken from <c>status</c>.</summary>
     public List<string> Repairs { get; } = [];
+
+    public void Wrote(string key, string name)
+    {
+        Writes[key] = name;
+        Undecided.Add(key);
+    }
 
     /// <summary>Takes what a command or <c>status</c> has printed.</summary>
     public void Read(IEnumerable<string> lines)

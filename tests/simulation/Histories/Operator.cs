@@ -1,6 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Simulation.Daemons;
 using OverlayNet.Simulation.Machines;
 
@@ -25,14 +26,14 @@ internal sealed class Operator(World world)
     {
         var request = new NetworkCreateRequest { Name = $"net{++_networks}", Subnet = $"10.{_networks}.0.0/24" };
         return world.CommandAsync(manager, $"network create {request.Name}",
-            async () => Ledger.Writes[Kinds.Network.Key((await manager.CallAsync(NetworksApi.Create, request)).Id)] = request.Name);
+            async () => Ledger.Wrote(Kinds.Network.Key((await manager.CallAsync(NetworksApi.Create, request)).Id), request.Name));
     }
 
     public Task<bool> CreateServiceAsync(Host manager, Network network)
     {
         var request = new ServiceCreateRequest { Name = $"service{++_services}", Network = network.Id, Ports = ["80"] };
         return world.CommandAsync(manager, $"service create {request.Name}",
-            async () => Ledger.Writes[Kinds.Service.Key((await manager.CallAsync(ServicesApi.Create, request)).Id)] = request.Name);
+            async () => Ledger.Wrote(Kinds.Service.Key((await manager.CallAsync(ServicesApi.Create, request)).Id), request.Name));
     }
 
     public Task<bool> CreateVipAsync(Host manager, Host first, Host second) =>
@@ -43,6 +44,7 @@ internal sealed class Operator(World world)
     {
         // The command may have its effect although it fails.
         Ledger.Writes.Remove(Kinds.Vip.Key(old.Id));
+        Ledger.Undecided.Remove(Kinds.Vip.Key(old.Id));
         Ledger.Removed.Add(old.Id);
         return await world.CommandAsync(manager, $"floating-vip rm {old.Name}", () => manager.CallAsync(VipsApi.Remove.For(old.Id)))
             && await CreateVipAsync(manager, old.Vrid, first, second);
@@ -70,7 +72,13 @@ internal sealed class Operator(World world)
         var before = await manager.CallAsync(TokensApi.Show);
         await manager.CallAsync(TokensApi.Rotate.With(("role", "worker")));
         Ledger.Revoked.Add(before.Worker);
+        Ledger.Undecided.Add(before.Worker);
     });
+
+    /// <summary>Makes the manager's Raft log longer by an entry that changes no key.</summary>
+    public Task<bool> WriteNothingAsync(Host manager) => world.CommandAsync(manager, "a write that fails", async () =>
+        await manager.Daemon!.Manager!.Store.Etcd!.CommitAsync(
+            new Transaction { Guards = [Guard.Unchanged(Keys.Cluster, 0)], Deletes = [Keys.Trace] }));
 
     public Task<bool> RotateAuthorityAsync(Host manager) =>
         world.CommandAsync(manager, "ca rotate", () => manager.CallAsync(ClusterApi.RotateAuthority));
@@ -183,7 +191,7 @@ internal sealed class Operator(World world)
             Priorities = [.. new[] { first, second }.Distinct().Select((host, rank) => $"{host.Name}={150 - (50 * rank)}")],
         };
         return world.CommandAsync(manager, $"floating-vip create {request.Name} {string.Join(' ', request.Priorities)}",
-            async () => Ledger.Writes[Kinds.Vip.Key((await manager.CallAsync(VipsApi.Create, request)).Id)] = request.Name);
+            async () => Ledger.Wrote(Kinds.Vip.Key((await manager.CallAsync(VipsApi.Create, request)).Id), request.Name));
     }
 
     private Task<bool> CheckTokenAsync(Host manager, HashSet<string> revoked) => world.CommandAsync(manager, "token worker", async () =>
@@ -199,6 +207,7 @@ internal sealed class Operator(World world)
         world.CommandAsync(host, $"restore {request.File}", async () =>
         {
             world.NoteSplit();
+            Ledger.Undecided.Clear();
             Ledger.Read(await host.Daemon!.Manager!.Recovery.RestoreAsync(request, default));
         });
 
@@ -262,6 +271,7 @@ internal sealed class Operator(World world)
                 return;
             _isEnded = true;
             _world.Ledger.Choosing--;
+            _world.Ledger.Undecided.Clear();
             var discarded = Chosen - 1 ?? _world.Lan.Clock.UtcNow.ToUnixTimeSeconds() + 1;
             _world.Ledger.ChosenUpTo = Math.Max(_world.Ledger.ChosenUpTo, discarded);
         }

@@ -134,6 +134,29 @@ internal static class RollbackScenarios
         s.Expect(s.Registry.Endpoints.Values.Count(endpoint => endpoint.Name is "far" or "near") == 2);
     }
 
+    [Cluster(3, 0)]
+    [Cluster(3, 1)]
+    public static async Task A_member_that_follows_the_rolled_back_majoritys_log_with_other_data_keeps_its_changes(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        // The majority will hold an election for the same term.
+        s.Faults.Election();
+        var hasLater = await s.CreateNetworkAsync(s[3]);
+        s.Faults.ClosePorts(s[3], ApiPort, EtcdClientPort, EtcdPeerPort);
+        s.Faults.RollBack(s[1], s[2]);
+        await s.WaitAsync(10);
+        while (s[1].StoredLog!.Index < s[3].StoredLog!.Index)
+            await s.DoAsync(s.Commands.WriteNothingAsync(s[1]));
+
+        s.Faults.Heal();
+
+        await s.UntilAsync(() => s[3].StoredLog!.Index == s[1].StoredLog!.Index);
+        await s.UntilStatusAsync(s[3], "its data has changes that the other managers lack");
+        await s.ChooseAsync(s[1], take: s[3]);
+        await s.ConvergeAsync();
+        s.Expect(hasLater());
+    }
+
     [Cluster(4, 1)]
     public static async Task A_change_before_the_new_timeline_hides_no_rollback(Script s)
     {

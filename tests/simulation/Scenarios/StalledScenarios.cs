@@ -8,13 +8,12 @@ internal static class StalledScenarios
     [Cluster(3, 0)]
     public static async Task A_member_that_hangs_with_intact_data_is_replaced_by_the_printed_command(Script s)
     {
-        // Its log gets an election that the majority loses. By the length of that log, the fake etcd hangs or crashes.
+        // Its log gets elections that the majority loses. By the length of that log, the fake etcd hangs or crashes.
         while (s[3].StoredLog!.Index % 2 != 0)
             await s.DoAsync(s.Commands.RotateTokenAsync(s[1]));
         s.Faults.SnapshotDisks();
-        var before = s[3].StoredLog;
-        s.Faults.PowerOff(s[1]);
-        await s.UntilAsync(() => s[3].StoredLog != before);
+        for (var i = 0; i < 3; i++)
+            s.Faults.Election();
         s.Faults.PowerOff(s[3]);
         s.Faults.RollBack(s[1], s[2]);
         await s.WaitAsync(10);

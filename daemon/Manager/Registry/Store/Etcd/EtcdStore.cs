@@ -28,6 +28,9 @@ public sealed partial class EtcdStore : IRegistryStore
 
     /// <summary>Items of the first page of a range, and of any; the pages between are as large as their items let them be.</summary>
     private const int FirstPage = 100, LargestPage = 4000, PageBytes = 8 << 20;
+
+    // Below the 128 operations that an external etcd allows by default.
+    private const int NewestKeys = 100;
     private static readonly TimeSpan LongCall = TimeSpan.FromSeconds(20);
     private readonly EtcdClient _client;
     private readonly string _root, _prefix;
@@ -313,10 +316,20 @@ public sealed partial class EtcdStore : IRegistryStore
     }
 
     /// <summary>Begins the next incarnation in place, together with one write. Does nothing if another manager was faster.</summary>
-    internal Task RaiseIncarnationAsync(long incarnation, Transaction change, CancellationToken cancel) => _client.WriteAsync(
-        EtcdMethods.Txn, new TxnRequest
+    /// <remarks>
+    /// After a rollback, a member can follow the same log with other data. It lacks some of the newest keys, or has them from other
+    /// revisions, so it stays in the old incarnation, and no node takes its data for the new one's.
+    /// </remarks>
+    internal async Task RaiseIncarnationAsync(long incarnation, Transaction change, CancellationToken cancel)
+    {
+        var newest = (await RangeAsync("", cancel: cancel)).Items.OrderBy(item => item.CreateRevision).TakeLast(NewestKeys);
+        await _client.WriteAsync(EtcdMethods.Txn, new TxnRequest
         {
-            Compare = { new Compare { Key = _identityKey, Target = Compare.Types.CompareTarget.Value, Value = _identityValue } },
+            Compare =
+            {
+                new Compare { Key = _identityKey, Target = Compare.Types.CompareTarget.Value, Value = _identityValue },
+                newest.Select(item => Compared(Guard.Alive(item.Key, item.CreateRevision))),
+            },
             Success =
             {
                 EtcdImport.PutOp(_root + IdentityKey, ByteString.CopyFrom(
@@ -325,6 +338,7 @@ public sealed partial class EtcdStore : IRegistryStore
                 change.Deletes.Select(key => new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Key(key) } }),
             },
         }, TxnResponse.Parser, cancel);
+    }
 
     /// <exception cref="RegistryStoreException">The answer is from another etcd cluster than this store's.</exception>
     internal void ThrowIfOther(ResponseHeader header)
