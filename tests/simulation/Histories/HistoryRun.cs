@@ -25,6 +25,8 @@ internal sealed class HistoryRun(World world, Operator commands, Faults faults)
             if (run.Take(step))
                 effective.Add(step.Kind);
             await cluster.RunAsync(step.Seconds);
+            if (step.Seconds > 2)
+                await cluster.CheckIfConvergedAsync();
         }
         if (world.Violation is null)
             await cluster.ConvergeAsync(history.IsOrdinary ? null : history.Seed);
@@ -98,6 +100,8 @@ internal sealed class HistoryRun(World world, Operator commands, Faults faults)
                 return Make(() => faults.FillDisk(host));
             case StepKind.Boot when Pick(hosts.FindAll(one => !one.IsRunning), step.Target) is { } off:
                 return Make(() => faults.Boot(off));
+            case StepKind.Election:
+                return Make(faults.Election);
             case StepKind.Heal:
                 return Make(faults.Heal);
             case StepKind.SnapshotDisks:

@@ -70,10 +70,14 @@ internal sealed class Invariants
             _world.Fail("ownership", $"{started.Name} gets {twin.Address4}, which {twin.Name} has on a node that has not reported yet");
     }
 
-    /// <summary>The cluster has converged on this registry.</summary>
-    public void CheckEnd(Host manager, string workerToken)
+    /// <summary>The cluster has converged on this registry, for now or for good.</summary>
+    public void CheckConverged(Host manager, string workerToken)
     {
         var registry = manager.Daemon!.Registry!.Current;
+        if (Ledger.Undecided.Contains(workerToken))
+            _world.Fail("choice", "a rotated worker token is valid again, although the operator has not chosen that");
+        if (Ledger.Undecided.FirstOrDefault(key => Ledger.Writes.ContainsKey(key) && !Has(registry, key)) is { } lost)
+            _world.Fail("choice", $"{Ledger.Writes[lost]} is not in the registry, although the operator has not chosen that");
         ReadSavedCopies();
         Ledger.Read(manager.Daemon.Findings.Select(finding => $"{finding.Message}; {finding.Remedy}"));
         if (Ledger.Revoked.Contains(workerToken))
@@ -86,6 +90,12 @@ internal sealed class Invariants
             if (!Has(registry, key) && !Ledger.Saved.Contains(key) && !removed.Exists(host => IsOnDisk(host, key))
                 && !_world.Hosts.Exists(host => IsKeptAside(host, key)))
                 _world.Fail("durability", $"{name} is neither in the registry nor in a saved copy that status names");
+        }
+        foreach (var started in _world.Members.Except(removed).SelectMany(host => host.Containers.Values))
+        {
+            if (!Ledger.Forgettable.Contains(started.Name)
+                && !Equals(registry.Endpoints.GetValueOrDefault(started.Id)?.Address4, started.Address4))
+                _world.Fail("serving", $"{started.Name} runs, but the registry does not have it with {started.Address4}");
         }
         RequireDistinct(_world.Members.Except(removed).SelectMany(host =>
             host.Daemon!.Follower.Current.ContainersOn(host.Daemon.Self.NodeId)),

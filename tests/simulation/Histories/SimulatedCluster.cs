@@ -1,5 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Routes;
+using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Simulation.Daemons;
@@ -79,6 +81,9 @@ internal sealed class SimulatedCluster : IAsyncDisposable
     public async Task ConvergeAsync(int? seed)
     {
         Faults.Heal();
+        // A slow operator: fencing must hold between two histories too.
+        if (seed % 2 == 0)
+            await RunAsync(40, () => Unconverged() is null);
         var (random, deadline) = (new Random(seed ?? 0), World.Now + TimeSpan.FromSeconds(MaxSecondsToConverge));
         var printedSince = new Dictionary<(Host, string), TimeSpan>();
         var managedAt = World.Now;
@@ -120,6 +125,21 @@ internal sealed class SimulatedCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Checks what must hold whenever there is one registry. Later faults and commands would excuse a violation.</summary>
+    /// <returns>Whether there is.</returns>
+    public async Task<bool> CheckIfConvergedAsync()
+    {
+        if (!World.IsWhole || World.Ledger.Choosing > 0 || Unconverged() is not null)
+            return false;
+        var (manager, revoked) = (World.Serving!, World.Ledger.Revoked.Count);
+        var tokens = manager.CallAsync(TokensApi.Show);
+        await World.RunAsync(20, () => tokens.IsCompleted);
+        if (!tokens.IsCompletedSuccessfully || revoked != World.Ledger.Revoked.Count || Unconverged() is not null)
+            return false;
+        _invariants.CheckConverged(manager, tokens.Result.Worker);
+        return true;
+    }
+
     private void Failed(LoopFailure failure)
     {
         // The daemon reports and repeats what a full disk or a store without a majority has refused.
@@ -144,12 +164,7 @@ internal sealed class SimulatedCluster : IAsyncDisposable
         // Most repairs come after the last step, so nothing else would ask the repaired registry for an address.
         if (manager.Daemon!.Registry!.Current.Networks.Values.MinBy(network => network.Name, StringComparer.Ordinal) is { } oldest)
             await CompleteAsync(Operator.CreateServiceAsync(manager, oldest));
-        var tokens = manager.CallAsync(TokensApi.Show);
-        await World.RunAsync(20, () => tokens.IsCompleted);
-        if (!tokens.IsCompletedSuccessfully)
-            return false;
-        _invariants.CheckEnd(manager, tokens.Result.Worker);
-        return true;
+        return await World.RunAsync(4, () => Unconverged() is null) && await CheckIfConvergedAsync();
     }
 
     /// <returns>What still differs; null: nothing.</returns>
@@ -169,12 +184,14 @@ internal sealed class SimulatedCluster : IAsyncDisposable
                 || node.Role != daemon.Self.Role)
                 return $"{name} is no ready {daemon.Self.Role} in the registry";
             if (!daemon.Follower.IsFollowing || copy.Incarnation != registry.Incarnation
-                || !copy.Networks.Keys.ToHashSet().SetEquals(registry.Networks.Keys)
+                || ClusterConfiguration.DigestOf(copy) != ClusterConfiguration.DigestOf(registry)
                 || !copy.Endpoints.Keys.ToHashSet().SetEquals(registry.Endpoints.Keys))
                 return $"{name} has another copy than the registry";
             if (daemon.Manager is { } manager && (!manager.IsWorking || manager.Registry?.Current.Incarnation != registry.Incarnation))
                 return $"the store of {name} does not work";
         }
+        if (members.Find(host => new JournalFiles(host.Disk.State, TimeProvider.System).Read().Count > 0) is { } journaling)
+            return $"{journaling.Name} has changes of endpoints on its disk";
         return null;
     }
 }

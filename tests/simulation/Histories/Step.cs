@@ -27,6 +27,7 @@ internal enum StepKind
     KillDaemon,
     PowerOff,
     FillDisk,
+    Election,
     Boot,
     Heal,
 
