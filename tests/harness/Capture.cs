@@ -25,7 +25,11 @@ public sealed class Capture : IDisposable
     public IReadOnlyList<string> Finish(string displayFilter, params IEnumerable<string> fields)
     {
         if (!_tcpdump.Ended)
+        {
+            // A signal makes tcpdump drop the packets that it has not read yet. It sleeps only when there are none.
+            Wait.Until("tcpdump has read all packets", () => File.ReadAllText($"/proc/{_tcpdump.Pid}/stat").Contains(") S "));
             _tcpdump.End();
+        }
         return Commands.Run("tshark", ["-r", _file, "-n", .. displayFilter.Length > 0 ? ["-Y", displayFilter] : Array.Empty<string>(), "-T",
             "fields", .. fields.SelectMany(field => (string[])["-e", field])]).Succeeded().Lines;
     }

@@ -112,6 +112,8 @@ public sealed class VipInterfaceTests
         bed.Create("vrrp", "--macvlan");
         bed.AwaitOwner(bed.First);
         using var capture = Capture.Start(bed.Cluster.Outside, "eth0", "arp");
+        // The client may have learned the address from an ARP packet before the capture, and would not ask for it.
+        Commands.AsRootIn(bed.Cluster.Outside, "ip", "neigh", "flush", "all").Succeeded();
 
         Commands.In(bed.Cluster.Outside, "ping", "-c", "1", "-W", "3", Vip4).Succeeded();
         Ip(bed.First, "neigh", "flush", "all");
