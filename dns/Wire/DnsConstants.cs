@@ -117,7 +117,4 @@ internal static class EdnsOption
 
     /// <summary>RFC 7828.</summary>
     public const ushort TcpKeepalive = 11;
-
-    /// <summary>RFC 8914.</summary>
-    public const ushort ExtendedError = 15;
 }

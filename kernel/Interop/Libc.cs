@@ -24,7 +24,7 @@ internal static unsafe partial class Libc
     internal const int IPV6_UNICAST_HOPS = 16, IPV6_MULTICAST_IF = 17,
         IPV6_MULTICAST_HOPS = 18, IPV6_MULTICAST_LOOP = 19, IPV6_ADD_MEMBERSHIP = 20, IPV6_V6ONLY = 26,
         IPV6_RECVPKTINFO = 49, IPV6_PKTINFO = 50, IPV6_RECVHOPLIMIT = 51, IPV6_HOPLIMIT = 52, IPV6_TCLASS = 67, IPV6_FREEBIND = 78;
-    internal const int MSG_PEEK = 0x2, MSG_TRUNC = 0x20,
+    internal const int MSG_TRUNC = 0x20,
         MSG_DONTWAIT = 0x40, MSG_NOSIGNAL = 0x4000, MSG_WAITFORONE = 0x10000, MSG_CMSG_CLOEXEC = 0x40000000;
     internal const int CLONE_NEWNS = 0x00020000, CLONE_NEWNET = 0x40000000, CLONE_FS = 0x00000200;
     internal const int O_RDONLY = 0, O_WRONLY = 1, O_CLOEXEC = 0x80000, O_CREAT = 0x40, O_EXCL = 0x80, O_NONBLOCK = 0x800;
@@ -38,7 +38,7 @@ internal static unsafe partial class Libc
     internal const uint EPOLLIN = 1, EPOLLERR = 8, EPOLLHUP = 16;
     internal const int EFD_CLOEXEC = 0x80000, EFD_NONBLOCK = 0x800;
 
-    internal const int EPERM = 1, ENOENT = 2, ESRCH = 3,
+    internal const int ENOENT = 2, ESRCH = 3,
         EINTR = 4, EIO = 5, EAGAIN = 11, EACCES = 13, EBUSY = 16, EEXIST = 17, ENODEV = 19, EINVAL = 22,
         ENOMEM = 12, ENFILE = 23, EMFILE = 24, ENOSPC = 28, EMSGSIZE = 90,
         ENOPROTOOPT = 92, EOPNOTSUPP = 95, EADDRINUSE = 98, EADDRNOTAVAIL = 99, ENOBUFS = 105, ESTALE = 116;

@@ -43,7 +43,7 @@ public enum NetlinkFlags : ushort
 
 internal static class NetlinkType
 {
-    internal const ushort Noop = 1, Error = 2, Done = 3, Overrun = 4, FirstOfFamily = 16;
+    internal const ushort Error = 2, Done = 3, Overrun = 4, FirstOfFamily = 16;
     internal const int HeaderLength = 16, AttributeHeaderLength = 4;
     internal const ushort NestedBit = 0x8000, TypeMask = 0x3fff;
 
