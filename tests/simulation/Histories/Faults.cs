@@ -27,11 +27,13 @@ internal sealed class Faults(World world)
         world.Lan.Raft.Settle();
     });
 
+    public void SlowLink(Host host) => Happen($"{host.Name} has a slow link", () => host.Machine.Latency = TimeSpan.FromSeconds(1));
+
     public void Election() => Happen("etcd holds an election", world.Lan.Raft.Reelect);
 
     public void Heal() => Happen("all faults end", () => world.Hosts.ForEach(host =>
     {
-        (host.Machine.ClosedPorts, host.Disk.IsFull) = ([], false);
+        (host.Machine.ClosedPorts, host.Machine.Latency, host.Disk.IsFull) = ([], TimeSpan.Zero, false);
         if (!host.IsRunning)
             Boot(host);
     }));

@@ -16,7 +16,10 @@ internal static class HistoryGenerator
     ];
 
     private static readonly StepKind[] Outages =
-        [Partition, Partition, CloseEtcdPorts, ClosePeerPort, KillDaemon, PowerOff, PowerOff, PowerOff, FillDisk, Election, Boot, Boot];
+    [
+        Partition, Partition, CloseEtcdPorts, ClosePeerPort, KillDaemon, PowerOff, PowerOff, PowerOff, FillDisk, SlowLink, Election,
+        Boot, Boot,
+    ];
 
     private static readonly StepKind[] Losses = [RollBack, RollBack, RollBackManagers, RollBackManagers, LoseStore, DamageStore, Destroy];
     private static readonly StepKind[] RoleChanges = [Promote, Promote, Demote, Demote, Join, RemoveNode, RotateAuthority];

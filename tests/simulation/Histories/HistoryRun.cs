@@ -100,6 +100,8 @@ internal sealed class HistoryRun(World world, Operator commands, Faults faults)
                 return Make(() => faults.FillDisk(host));
             case StepKind.Boot when Pick(hosts.FindAll(one => !one.IsRunning), step.Target) is { } off:
                 return Make(() => faults.Boot(off));
+            case StepKind.SlowLink:
+                return Make(() => faults.SlowLink(host));
             case StepKind.Election:
                 return Make(faults.Election);
             case StepKind.Heal:

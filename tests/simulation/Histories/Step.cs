@@ -27,6 +27,7 @@ internal enum StepKind
     KillDaemon,
     PowerOff,
     FillDisk,
+    SlowLink,
     Election,
     Boot,
     Heal,

@@ -49,7 +49,8 @@ internal sealed class World
         .MaxBy(host => host.Daemon!.Registry!.Current.Incarnation);
 
     /// <summary>Every host runs, and nothing is in the way between them.</summary>
-    public bool IsWhole => Hosts.TrueForAll(host => host is { IsRunning: true, Machine.ClosedPorts: [], Disk.IsFull: false });
+    public bool IsWhole =>
+        Hosts.TrueForAll(host => host is { IsRunning: true, Machine: { ClosedPorts: [], Latency.Ticks: 0 }, Disk.IsFull: false });
 
     public void Note(string text)
     {

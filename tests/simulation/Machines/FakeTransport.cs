@@ -35,6 +35,8 @@ internal sealed class FakeTransport(Lan lan, Machine machine, ProcessLife life) 
     private async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, bool? needsManager, CancellationToken cancel)
     {
         await life.Alive;
+        if (machine.Latency > TimeSpan.Zero)
+            await Task.Delay(machine.Latency, life, cancel);
         var target = lan.At(request.RequestUri!.Host);
         if (!Lan.IsOpen(machine, target, Lan.ApiPort))
         {

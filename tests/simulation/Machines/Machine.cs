@@ -20,6 +20,9 @@ internal sealed class Machine(int number, string directory)
     /// <summary>The TCP ports that its firewall drops, in both directions.</summary>
     public int[] ClosedPorts { get; set; } = [];
 
+    /// <summary>How long its daemon's requests are on their way.</summary>
+    public TimeSpan Latency { get; set; }
+
     /// <summary>Null: no daemon runs.</summary>
     public ApiListener? Listener { get; set; }
 
