@@ -43,7 +43,8 @@ public sealed class BesideKeepalivedTests
                 "--priority", "node2=150", "--priority", "node3=100", "front");
             foreach (var node in new[] { first, second })
                 Wait.Until($"{node.Name} hears keepalived",
-                    () => node.Get("/v1/vip-explain?vip=front")[0]!["peers"]!.AsArray().Any(peer => $"{peer!["address"]}" == Outside));
+                    () => node.TryGet("/v1/vip-explain?vip=front")?[0]!["peers"]!.AsArray()
+                        .Any(peer => $"{peer!["address"]}" == Outside) == true);
             AwaitOwner(cluster.Outside);
             log.AddRange(keepalived.Log);
         }

@@ -348,7 +348,7 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
 
     private void AwaitHolder(FloatingAddress vip, ClusterNode node, bool answers = true) => Wait.Until(
         $"{node.Name} holds {vip.Name}",
-        () => (string?)Explain(vip, node)["state"] == "holder"
+        () => (string?)node.TryGet($"/v1/vip-explain?vip={vip.Name}")?[0]!["state"] == "holder"
             && (!answers || Addresses(node).Contains(vip.Address, StringComparison.Ordinal)),
         TimeSpan.FromSeconds(60),
         () => string.Join('\n', _cluster.Nodes.Select(n => n.TryCli("vip", "explain", vip.Name).Output)));
