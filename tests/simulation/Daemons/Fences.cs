@@ -26,6 +26,9 @@ internal sealed class Fences(string nodeId, RegistryClient client, SnapshotFollo
     private readonly RegistryLeaseStore _store = new(client, nodeId, life, loggers.CreateLogger<RegistryLeaseStore>());
     private readonly Dictionary<string, Fence> _fences = [];
 
+    /// <summary>A gate has got a new deadline.</summary>
+    public event Action? GateSet;
+
     public Loop[] Loops => [_store.Loop, new("fences", Loop.UntilWoken, Reconcile) { WakeOn = () => [follower.Changed] }];
 
     /// <summary>The addresses whose gates are open.</summary>
@@ -46,13 +49,14 @@ internal sealed class Fences(string nodeId, RegistryClient client, SnapshotFollo
             IReadOnlyList<IPAddress> addresses = [.. FloatingVipRules.AddressesOf(vip)];
             var config = new FenceConfig { VipSet = set, Node = nodeId, Timing = Timing };
             _fences[set] = new Fence(FenceNode.Create(config, vip.PriorityOf(node)), addresses, _store.For(set, () => [], () => addresses),
-                clock, life);
+                () => GateSet?.Invoke(), clock, life);
         }
     }
 
     private sealed class Fence : IDisposable
     {
         private readonly ILeaseStore _leases;
+        private readonly Action _gateSet;
         private readonly VirtualClock _clock;
         private readonly ProcessLife _life;
         private readonly IDisposable _watch;
@@ -61,9 +65,10 @@ internal sealed class Fences(string nodeId, RegistryClient client, SnapshotFollo
         private TimeSpan _deadline;
         private bool _isEnded;
 
-        public Fence(FenceNode node, IReadOnlyList<IPAddress> addresses, ILeaseStore leases, VirtualClock clock, ProcessLife life)
+        public Fence(FenceNode node, IReadOnlyList<IPAddress> addresses, ILeaseStore leases, Action gateSet, VirtualClock clock,
+            ProcessLife life)
         {
-            (_node, Addresses, _leases, _clock, _life) = (node, addresses, leases, clock, life);
+            (_node, Addresses, _leases, _gateSet, _clock, _life) = (node, addresses, leases, gateSet, clock, life);
             _timer = life.CreateTimer(_ => Step(new FenceInput.TimersDue()), null, Timeout.InfiniteTimeSpan, TimeSpan.Zero);
             _watch = leases.Watch(Set, lease => Step(new FenceInput.LeaseObserved(lease.Record, lease.Revision, lease.Incarnation)),
                 bid => Step(new FenceInput.BidObserved(bid.Node, bid.Priority, bid.Forced)));
@@ -93,9 +98,14 @@ internal sealed class Fences(string nodeId, RegistryClient client, SnapshotFollo
             foreach (var output in outputs)
             {
                 if (output is FenceOutput.SetGate gate)
+                {
                     _deadline = gate.Deadline;
+                    _gateSet();
+                }
                 else if (output is FenceOutput.Commit or FenceOutput.Read or FenceOutput.PlaceBid)
+                {
                     _ = CallAsync(output);
+                }
             }
             _timer.Change(_node.NextTimer == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : _node.NextTimer - Now, TimeSpan.Zero);
         }

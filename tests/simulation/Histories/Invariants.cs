@@ -24,7 +24,11 @@ internal sealed class Invariants
         world.Lan.Clock.Ticking += CheckGates;
         world.Lan.Raft.Replacing = CheckRebuild;
         foreach (var host in world.Hosts)
+        {
             host.Starting += daemon => daemon.Follower.Advancing += (known, next) => CheckServing(host, known, next);
+            // Most messages take no time here, so an overlap may end before the clock moves.
+            host.Starting += daemon => daemon.Fences.GateSet += CheckGates;
+        }
     }
 
     private Ledger Ledger => _world.Ledger;

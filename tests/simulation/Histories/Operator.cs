@@ -158,8 +158,8 @@ internal sealed class Operator(World world)
             ["recover", .. var rest] => RecoverAsync(host, [.. rest.Skip(1)]),
             ["restore", .. var flags, var file] => RestoreAsAdvisedAsync(host,
                 new() { File = file == "BACKUP" ? Backup ?? file : file, Force = true, KeepNewer = flags.Contains("--keep-newer") }),
-            // Both choices are printed, so the operator takes turns.
-            ["converge", "--take", var name] when Ledger.Repairs.Count % 2 == _networks % 2 => ConvergeAsync(host, new() { Take = name }),
+            // Both choices are printed, and each must lead to one registry without the other.
+            ["converge", "--take", var name] when _networks % 2 == 0 => ConvergeAsync(host, new() { Take = name }),
             ["converge", ..] => ConvergeAsync(host, new() { Keep = true }),
             ["node", "rm", "--force", .. var names] => Task.WhenAll(names.Select(name => RemoveNodeAsync(host, name))),
             ["node", "demote", var name] => SetRoleAsync(host, world.Hosts.Find(other => other.Name == name)!, NodeRole.Worker),
