@@ -30,8 +30,7 @@ internal sealed class Convergence(ManagerPart manager, Membership self, TimeProv
         List<string> changes = [];
         foreach (var (reports, _, difference, hasOtherSecrets) in manager.Copies.Histories(registry))
         {
-            var nodes = Names.Some([.. reports.Select(report => report.Node).Distinct()]);
-            changes.Add($"the copy on {nodes} is discarded, revocations included; 'overlaynet status' there names its file");
+            changes.Add(RestoreChanges.OfDiscardedCopies(reports));
             if (hasOtherSecrets)
                 changes.Add("the join tokens and CAs stay as the managers have them; repeat the rotations that were lost");
             changes.AddRange(difference?.OnlyInFirst.Select(name => $"{name} is dropped") ?? []);

@@ -195,6 +195,8 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             source = CachedCopy.ToBackup(present, backup, membership.NodeName, host.Time.GetUtcNow(), changes);
             changes.Add("this node's copy is newer than the backup, so networks, services, floating VIPs and members stay as they are");
         }
+        if (!request.KeepNewer && stored?.ToState().Diverged is { IsEmpty: false } diverged)
+            changes.Add(RestoreChanges.OfDiscardedCopies(DivergenceReport.InOrder(diverged.Values)));
         var plan = new RestorePlan(source, present, stored, self, host.Time.GetUtcNow());
         var preview = backup.Preview(request.File, [.. changes, .. plan.Changes]);
         if (request.DryRun)

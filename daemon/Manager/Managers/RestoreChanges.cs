@@ -7,6 +7,10 @@ namespace OverlayNet.Daemon.Managers;
 /// <summary>Describes how a backup differs from the present registry. Pure.</summary>
 internal static class RestoreChanges
 {
+    public static string OfDiscardedCopies(IEnumerable<DivergenceReport> reports) =>
+        $"the copy on {Names.Some([.. reports.Select(report => report.Node).Distinct()])} is discarded, revocations included; " +
+        "'overlaynet status' there names its file";
+
     /// <param name="backup">With what the restore keeps from the present registry.</param>
     public static IEnumerable<string> OfObjects(Snapshot present, Snapshot backup) =>
     [

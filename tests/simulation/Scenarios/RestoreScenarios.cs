@@ -6,6 +6,19 @@ namespace OverlayNet.Simulation.Scenarios;
 
 internal static class RestoreScenarios
 {
+    [Cluster(3, 0)]
+    public static async Task A_restore_that_ends_a_divergence_says_that_the_other_sides_revocations_are_lost(Script s)
+    {
+        var restore = s.RestoreAsync(s[3]);
+        await s.DoAsync(s.Commands.RotateTokenAsync(s[1]));
+        await s.DoAsync(restore);
+        await s.UntilStatusAsync(s[3], "the join tokens or CAs differ");
+
+        await s.DoAsync(s.RestoreAsync(s[3]));
+
+        await s.ConvergeAsync();
+    }
+
     [Cluster(4, 0)]
     public static async Task Recover_on_the_staler_of_two_survivors_is_refused(Script s)
     {
