@@ -234,6 +234,9 @@ internal static class EndpointPlans
         // The reserve may be gaining addresses for this endpoint right now.
         draft.GuardUnchanged(Keys.NodeMembers(node.Id));
         var (reserved4, reserved6) = Reserves.NodeAddresses(draft.Snapshot, node.Id, network.Id);
+        // A container that was started in another history of the registry can have them.
+        if (draft.Takes(network, reserved4) || draft.Takes(network, reserved6))
+            (reserved4, reserved6) = (null, null);
         var (address4, address6) = draft.Allocate(network, Kinds.Endpoint.Key(id), reserved4, reserved6, "ip", "ip6", reserveOf: node.Id);
         var endpoint = Reserves.NewNodeEndpoint(node, network, address4, address6) with { CreatedAtUnixMs = draft.NowUnixMs };
         draft.Put(endpoint);

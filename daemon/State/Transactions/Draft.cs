@@ -208,6 +208,9 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         return null;
     }
 
+    /// <summary>Whether this transaction gives an address to something. <see cref="Snapshot"/> does not show that yet.</summary>
+    public bool Takes(Network network, IPAddress? address) => address is not null && _puts.ContainsKey(Keys.Address(network.Id, address));
+
     /// <summary>A node has said what it has, or is declared lost.</summary>
     public void StopWaitingFor(string nodeId)
     {

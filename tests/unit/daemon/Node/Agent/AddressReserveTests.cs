@@ -31,6 +31,20 @@ public sealed class AddressReserveTests
     }
 
     [Fact]
+    public async Task A_container_with_the_address_that_is_reserved_for_its_node_does_not_share_it()
+    {
+        await using var cluster = await SimulatedCluster.StartAsync();
+        var (node, before) = await StoppedAsync(cluster, "db");
+        var (reserved, _) = Reserves.NodeAddresses(cluster.Registry.Current, node.Id, cluster.Network.Id);
+        var mac = MacAddresses.Derive(cluster.Network.Id, reserved!);
+
+        await cluster.Registry.Endpoints.CommitAsync(before with { Id = "other", Address4 = reserved, Mac = mac });
+
+        Assert.Equal(reserved, Assert.Single(cluster.Containers).Address4);
+        Assert.NotEqual(reserved, cluster.Registry.Current.NodeEndpoint(node.Id, cluster.Network.Id)!.Address4);
+    }
+
+    [Fact]
     public async Task A_start_whose_answer_is_lost_ends_as_one_endpoint_with_the_addresses_that_the_container_has()
     {
         await using var cluster = await SimulatedCluster.StartAsync();
