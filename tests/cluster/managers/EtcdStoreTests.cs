@@ -98,6 +98,20 @@ public sealed class EtcdStoreTests(OneEtcd one) : IClassFixture<OneEtcd>
     }
 
     [Fact]
+    public async Task A_store_neither_reads_nor_replaces_the_next_generation()
+    {
+        var content = Enumerable.Range(0, 300).SelectMany(i => Put($"k/{i:d3}", "1").Puts);
+        await using var old = await EtcdStore.CreateAsync(one.Etcd.Options(), new StoreIdentity("c", 1), content, "/overtaken/");
+        await old.RaiseIncarnationAsync(2, Put("after", "1"), default);
+
+        await Assert.ThrowsAsync<RegistryStoreException>(() => old.RangeAsync("").AsTask());
+        await Assert.ThrowsAsync<RegistryStoreException>(() => old.RaiseIncarnationAsync(3, Put("after", "2"), default));
+
+        await using var next = await EtcdStore.OpenAsync(one.Etcd.Options(), "/overtaken/");
+        Assert.Equal((2, 301), (next!.Identity.Incarnation, (await next.RangeAsync("")).Items.Count));
+    }
+
+    [Fact]
     public async Task Commits_that_come_while_one_is_under_way_go_together()
     {
         await using var store = await EtcdStore.CreateAsync(one.Etcd.Options(), new StoreIdentity("c", 1), [], "/together/");

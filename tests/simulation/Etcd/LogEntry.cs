@@ -88,6 +88,8 @@ internal sealed class LogEntry
                     true);
         var found = (request.Revision == 0 ? this : Back(entry => entry.Revision <= request.Revision))
             .Between(request.Key, request.RangeEnd);
+        if (request is { SortTarget: RangeRequest.Types.SortTarget.Create, SortOrder: RangeRequest.Types.SortOrder.Descend })
+            found = found.OrderByDescending(value => value.CreateRevision).ToArray();
         var count = request.Limit == 0 ? found.Count : Math.Min(found.Count, (int)request.Limit);
         return new RangeResponse { Kvs = { found[..count] }, More = count < found.Count, Count = found.Count };
     }

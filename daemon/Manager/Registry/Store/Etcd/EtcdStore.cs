@@ -147,8 +147,10 @@ public sealed partial class EtcdStore : IRegistryStore
             ThrowIfOther(answer.Header);
             // The pages after the first show the revision of the first.
             atRevision ??= answer.Header.Revision;
-            if (isWhole && !stale && items.Count == 0)
-                await ThrowIfEarlierAsync(atRevision.Value, cancel);
+            // etcd may have gone back to an earlier incarnation, or on to the next. Their keys must not pass for this one's.
+            if (isWhole && !stale && items.Count == 0
+                && await IncarnationAtAsync(atRevision.Value, cancel) is { } found && found != Identity.Incarnation)
+                throw new RegistryStoreException("etcd now has another generation of the cluster state");
             items.AddRange(answer.Kvs.Select(Value));
             if (!answer.More || items.Count == limit)
                 return new RangePage(items, Await(atRevision.Value), answer.More);
@@ -305,30 +307,38 @@ public sealed partial class EtcdStore : IRegistryStore
             || answer.Header.Revision < seen;
     }
 
-    /// <summary>A rollback can take etcd back to an earlier incarnation, whose keys must not pass for this one's.</summary>
-    private async Task ThrowIfEarlierAsync(long revision, CancellationToken cancel)
+    /// <param name="revision">0: the newest.</param>
+    /// <returns>Null: etcd holds no registry.</returns>
+    private async Task<long?> IncarnationAtAsync(long revision, CancellationToken cancel)
     {
         var answer = await _client.ReadAsync(
             EtcdMethods.Range, new RangeRequest { Key = _identityKey, Revision = revision }, RangeResponse.Parser, cancel);
-        if (answer.Kvs is [var stored]
-            && JsonSerializer.Deserialize(stored.Value.Span, EtcdJson.Default.StoreIdentity).Incarnation < Identity.Incarnation)
-            throw new RegistryStoreException("etcd has gone back to an earlier generation of the cluster state");
+        return answer.Kvs is [{ Value: var value }] ? IncarnationOf(value) : null;
     }
 
-    /// <summary>Begins the next incarnation in place, together with one write. Does nothing if another manager was faster.</summary>
+    /// <summary>Begins the next incarnation in place, together with one write.</summary>
     /// <remarks>
     /// After a rollback, a member can follow the same log with other data. It lacks some of the newest keys, or has them from other
     /// revisions, so it stays in the old incarnation, and no node takes its data for the new one's.
     /// </remarks>
+    /// <exception cref="RegistryStoreException">Also if another manager was faster, or one of those keys has just been removed.</exception>
     internal async Task RaiseIncarnationAsync(long incarnation, Transaction change, CancellationToken cancel)
     {
-        var newest = (await RangeAsync("", cancel: cancel)).Items.OrderBy(item => item.CreateRevision).TakeLast(NewestKeys);
-        await _client.WriteAsync(EtcdMethods.Txn, new TxnRequest
+        var newest = await _client.ReadAsync(EtcdMethods.Range, new RangeRequest
+        {
+            Key = Key(""),
+            RangeEnd = End(""),
+            SortTarget = RangeRequest.Types.SortTarget.Create,
+            SortOrder = RangeRequest.Types.SortOrder.Descend,
+            Limit = NewestKeys,
+            KeysOnly = true,
+        }, RangeResponse.Parser, cancel, LongCall);
+        var answer = await _client.WriteAsync(EtcdMethods.Txn, new TxnRequest
         {
             Compare =
             {
                 new Compare { Key = _identityKey, Target = Compare.Types.CompareTarget.Value, Value = _identityValue },
-                newest.Select(item => Compared(Guard.Alive(item.Key, item.CreateRevision))),
+                newest.Kvs.Select(Value).Select(item => Compared(Guard.Alive(item.Key, item.CreateRevision))),
             },
             Success =
             {
@@ -338,6 +348,8 @@ public sealed partial class EtcdStore : IRegistryStore
                 change.Deletes.Select(key => new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Key(key) } }),
             },
         }, TxnResponse.Parser, cancel);
+        if (answer?.Succeeded != true && await IncarnationAtAsync(0, cancel) != incarnation)
+            throw new RegistryStoreException("etcd did not take the new generation because of another change, so try again");
     }
 
     /// <exception cref="RegistryStoreException">The answer is from another etcd cluster than this store's.</exception>
@@ -353,7 +365,10 @@ public sealed partial class EtcdStore : IRegistryStore
         new("the etcd cluster was replaced by a different cluster after this manager connected");
 
     private bool BeginsNextIncarnation(Event change) => change.Kv.Key == _identityKey && !change.Kv.Value.IsEmpty
-        && JsonSerializer.Deserialize(change.Kv.Value.Span, EtcdJson.Default.StoreIdentity).Incarnation > Identity.Incarnation;
+        && IncarnationOf(change.Kv.Value) > Identity.Incarnation;
+
+    private static long IncarnationOf(ByteString identity) =>
+        JsonSerializer.Deserialize(identity.Span, EtcdJson.Default.StoreIdentity).Incarnation;
 
     private bool IsOurs(Event change) => change.Kv.Key.Span.StartsWith(Encoding.ASCII.GetBytes(_prefix));
 
