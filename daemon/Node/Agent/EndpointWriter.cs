@@ -108,7 +108,13 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
         {
             var timeout = contact.IsAway && follower.Silent > ManagerSilence ? LastChance
                 : route == Route.Registry ? (TimeSpan?)null : ManagerContact.WriteTimeout;
-            return await SeenAsync(await contact.WriteAsync(send, timeout, cancellation));
+            while (true)
+            {
+                var incarnation = follower.Committed.Incarnation;
+                var written = await contact.WriteAsync(send, timeout, cancellation);
+                if (!await IsSupersededAsync(incarnation, written.Revision))
+                    return written;
+            }
         }
         catch (RegistryException e) when (!isCopy && (ManagerContact.IsUnanswered(e)
             || e.Error.Code is "node-not-active" or Draft.SubnetFull or "address-taken" or Refuse.IdentityInUse))
@@ -240,12 +246,19 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
         await ((Task)Task.WhenAny(entry.Done.Task, entry.Postponed.Task)).WaitAsync(timeout, time)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-    private async Task<Written> SeenAsync(Written written)
+    /// <summary>Waits until the snapshot shows a write, or belongs to another generation, to which the write must be sent again.</summary>
+    private async Task<bool> IsSupersededAsync(long incarnation, long revision)
     {
-        // If this times out, so does the wait for the kernel that follows, and that one is rolled back.
-        await follower.WaitForAsync(written.Revision, default).WaitAsync(SnapshotTimeout, time)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return written;
+        using var timeout = new CancellationTokenSource(SnapshotTimeout, time);
+        try
+        {
+            return !await follower.ReachAsync(incarnation, revision, timeout.Token);
+        }
+        catch (OperationCanceledException)
+        {
+            // The wait for the kernel that follows times out too, and that one is rolled back.
+            return false;
+        }
     }
 
     private static partial class Log

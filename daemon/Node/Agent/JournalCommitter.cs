@@ -33,8 +33,10 @@ internal sealed partial class JournalCommitter(string nodeId, EndpointJournal jo
             return true;
         try
         {
+            var incarnation = follower.Committed.Incarnation;
             var revision = await SendAsync(entry.Id, edit, cancellation);
-            await follower.WaitForAsync(revision, cancellation);
+            if (!await follower.ReachAsync(incarnation, revision, cancellation))
+                return await CommitAsync(entry, cancellation);
             // After a crash, either the journal or the snapshot on disk must say that the addresses are in use.
             if (edit.IsCreation)
                 follower.Save();

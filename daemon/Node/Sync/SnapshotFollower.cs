@@ -117,14 +117,18 @@ public sealed partial class SnapshotFollower(
     /// </summary>
     public ErrorBody? Divergence { get; private set; }
 
-    public async Task WaitForAsync(long revision, CancellationToken cancellation)
+    public Task WaitForAsync(long revision, CancellationToken cancellation) => ReachAsync(Committed.Incarnation, revision, cancellation);
+
+    /// <summary>Waits until the copy shows a write.</summary>
+    /// <param name="incarnation">Of the copy when the write was sent.</param>
+    /// <returns>False: another generation has begun, which may lack the write, although this node has reported to it.</returns>
+    public async Task<bool> ReachAsync(long incarnation, long revision, CancellationToken cancellation)
     {
-        var incarnation = Committed.Incarnation;
         while (true)
         {
-            var changed = Changed;
-            if (Committed.Revision >= revision || Committed.Incarnation != incarnation)
-                return;
+            var (changed, copy) = (Changed, Committed);
+            if (copy.Revision >= revision || copy.Incarnation != incarnation)
+                return copy.Incarnation == incarnation;
             await changed.WaitAsync(cancellation);
         }
     }

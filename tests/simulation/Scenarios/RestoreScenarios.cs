@@ -19,6 +19,22 @@ internal static class RestoreScenarios
         await s.ConvergeAsync();
     }
 
+    [Cluster(1, 1)]
+    public static async Task A_container_that_its_node_has_not_seen_before_a_restore_is_registered_again(Script s)
+    {
+        await s.CreateNetworkAsync(s[1]);
+        await s.DoAsync(s.Commands.BackupAsync(s[1]));
+        var generation = s.Registry.Incarnation;
+        Script.FailChanges(s[2], () => s.Registry.Incarnation == generation);
+        var start = s.Commands.StartContainerAsync(s[2], "late");
+        await s.UntilAsync(() => s.Registry.Endpoints.Values.Any(endpoint => endpoint.Name == "late"));
+
+        await s.DoAsync(s.RestoreAsync(s[1]));
+
+        await s.DoAsync(start);
+        s.Expect(s.Registry.Endpoints.Values.Any(endpoint => endpoint.Name == "late"));
+    }
+
     [Cluster(4, 0)]
     public static async Task Recover_on_the_staler_of_two_survivors_is_refused(Script s)
     {

@@ -27,6 +27,13 @@ internal sealed class Script(SimulatedCluster cluster)
     public static string Status(Host host) =>
         string.Join('\n', host.Daemon?.Findings.Select(finding => $"{finding.Message}; {finding.Remedy}") ?? []);
 
+    /// <summary>Makes a node fail to apply changes within a generation, for as long as a condition holds.</summary>
+    public static void FailChanges(Host host, Func<bool> isFailing) => host.Daemon!.Follower.Advancing += (known, next) =>
+    {
+        if (known.Incarnation == next.Incarnation && isFailing())
+            throw new UnauthorizedAccessException("the scenario refuses the change");
+    };
+
     public void Expect(bool holds, [CallerArgumentExpression(nameof(holds))] string what = "")
     {
         if (!holds)
