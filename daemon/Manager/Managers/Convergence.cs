@@ -66,8 +66,7 @@ internal sealed class Convergence(ManagerPart manager, Membership self, TimeProv
         var kept = manager.Recovery.Keep("converge", stored);
         steps.Add($"saved a backup of the managers' cluster state to {kept}");
         var next = manager.Recovery.NextAfter(present.Incarnation);
-        var content = plan.ContentOf(next.Incarnation, keepsNewer: false);
-        var report = await manager.Recovery.ReplaceRegistryAsync(next, content, kept, steps, cancel);
+        var report = await manager.Recovery.ReplaceRegistryAsync(next, plan.ContentOf(next.Incarnation), kept, steps, cancel);
         return report with { Changes = changes };
     }
 }

@@ -19,7 +19,7 @@ internal static class FirstRestore
 
     /// <param name="Before">The registry in the backup.</param>
     /// <param name="Node">What this host becomes.</param>
-    public sealed record Prepared(BackupFile Backup, Snapshot Before, Node Node, RestorePlan Plan, bool KeepsNewer);
+    public sealed record Prepared(BackupFile Backup, Snapshot Before, Node Node, RestorePlan Plan);
 
     /// <summary>Validates and plans, and changes nothing.</summary>
     /// <exception cref="RegistryException">Not a backup, or no address to be reached at.</exception>
@@ -50,7 +50,8 @@ internal static class FirstRestore
             ApiPort = options.ApiPort,
         };
         NodeAddresses.CheckReachable(address);
-        return new Prepared(backup, before, node, new RestorePlan(backup, Snapshot.Empty, null, node, time.GetUtcNow()), request.KeepNewer);
+        return new Prepared(backup, before, node,
+            new RestorePlan(backup, Snapshot.Empty, null, node, time.GetUtcNow(), keepsNewer: request.KeepNewer));
     }
 
     /// <summary>At a member's address, the other managers would find this host and give up their registry for the backup's.</summary>
@@ -72,11 +73,11 @@ internal static class FirstRestore
     public static async Task<Result> RunAsync(
         DaemonOptions options, Prepared prepared, IDatabaseFiles databases, TimeProvider time, CancellationToken cancel)
     {
-        var (backup, before, node, plan, keepsNewer) = prepared;
+        var (backup, before, node, plan) = prepared;
         var (name, address) = (node.Name, node.Address);
         var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(backup.Header.Incarnation, time.GetUtcNow()));
         var restored = await CreateAsync(databases, Path.Combine(options.State, StoreFiles.DatabaseFile), identity,
-            plan.ContentOf(identity.Incarnation, keepsNewer), cancel);
+            plan.ContentOf(identity.Incarnation), cancel);
         var secrets = new ClusterSecrets(restored, time, options.CertificateLife);
         using var authority = await secrets.AuthorityAsync(cancel);
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

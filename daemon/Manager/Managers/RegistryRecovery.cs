@@ -195,9 +195,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             source = CachedCopy.ToBackup(present, backup, membership.NodeName, host.Time.GetUtcNow(), changes);
             changes.Add("this node's copy is newer than the backup, so networks, services, floating VIPs and members stay as they are");
         }
-        if (!request.KeepNewer && stored?.ToState().Diverged is { IsEmpty: false } diverged)
-            changes.Add(RestoreChanges.OfDiscardedCopies(DivergenceReport.InOrder(diverged.Values)));
-        var plan = new RestorePlan(source, present, stored, self, host.Time.GetUtcNow());
+        var plan = new RestorePlan(source, present, stored, self, host.Time.GetUtcNow(), keepsNewer: request.KeepNewer);
         var preview = backup.Preview(request.File, [.. changes, .. plan.Changes]);
         if (request.DryRun)
             return preview;
@@ -207,7 +205,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             : $"saved a backup of the current cluster state to {kept}");
         var next = NextAfter(restored.Incarnation, present.Incarnation);
         await WaitForCertificateAsync(backup with { Content = plan.Content }, cancel);
-        var report = await ReplaceRegistryAsync(next, plan.ContentOf(next.Incarnation, request.KeepNewer), kept, steps, cancel);
+        var report = await ReplaceRegistryAsync(next, plan.ContentOf(next.Incarnation), kept, steps, cancel);
         return report with { Changes = preview.Changes };
     }
 

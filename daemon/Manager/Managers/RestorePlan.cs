@@ -17,14 +17,21 @@ internal sealed class RestorePlan
         [RestoredMembers.Merge, RestoredPeers.Merge, RestoredNetworks.Merge, MergeHealth, MergeAuthority];
 
     private readonly RestoreDraft _restore;
+    private readonly RegistryState _replaced;
+    private readonly bool _keepsNewer;
 
     /// <param name="present">The registry as it is, or a node's cached copy; empty on a host that is not in the cluster.</param>
     /// <param name="stored">The store as it is; null: it cannot be read.</param>
     /// <param name="self">The manager that restores.</param>
     /// <param name="isDiverged">The backup is a node's diverged copy.</param>
-    public RestorePlan(BackupFile backup, Snapshot present, BackupFile? stored, Node self, DateTimeOffset now, bool isDiverged = false)
+    /// <param name="keepsNewer">Other nodes' newer copies are not discarded.</param>
+    public RestorePlan(BackupFile backup, Snapshot present, BackupFile? stored, Node self, DateTimeOffset now, bool isDiverged = false,
+        bool keepsNewer = false)
     {
-        _restore = new RestoreDraft(backup, present, stored, self, now, isDiverged);
+        (_restore, _keepsNewer) = (new RestoreDraft(backup, present, stored, self, now, isDiverged), keepsNewer);
+        _replaced = (stored ?? backup).ToState();
+        if (!keepsNewer && !isDiverged && stored is not null && !_replaced.Diverged.IsEmpty)
+            _restore.Note(RestoreChanges.OfDiscardedCopies(DivergenceReport.InOrder(_replaced.Diverged.Values)));
         if (present.Nodes.IsEmpty)
         {
             _restore.Note(RestoreChanges.OfNewHost(_restore.Backup));
@@ -55,14 +62,11 @@ internal sealed class RestorePlan
     public IReadOnlyList<Put> Content => [.. _restore.Content];
 
     /// <summary>The <see cref="Content"/>, with the record of what it replaces.</summary>
-    /// <param name="keepsNewer">Other nodes' newer copies are not discarded.</param>
-    public IReadOnlyList<Put> ContentOf(long incarnation, bool keepsNewer)
+    public IReadOnlyList<Put> ContentOf(long incarnation)
     {
-        var file = _restore.Stored ?? _restore.Source;
-        var replaced = file.ToState();
-        var lineage = file.LineageOf(incarnation, replaced);
+        var lineage = (_restore.Stored ?? _restore.Source).LineageOf(incarnation, _replaced);
         return StoreReplacement.With(_restore.Content,
-            (keepsNewer ? lineage : lineage.Chosen(incarnation, replaced.Diverged.Values)).ToPut());
+            (_keepsNewer ? lineage : lineage.Chosen(incarnation, _replaced.Diverged.Values)).ToPut());
     }
 
     /// <summary>The command's output is seen once, and <c>status</c> repeats these notices for a day.</summary>
