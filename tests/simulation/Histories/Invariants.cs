@@ -36,10 +36,11 @@ internal sealed class Invariants
     /// <param name="isFault">The step that has just been taken may destroy copies.</param>
     public void CheckDurability(bool isFault)
     {
+        // Now, because the next fault may destroy them.
+        ReadSavedCopies();
         foreach (var (key, name) in Ledger.Writes.Where(write => !Ledger.Saved.Contains(write.Key) && !IsInMemory(write.Key)).ToList())
         {
-            ReadSavedCopies();
-            if (Ledger.Saved.Contains(key) || _world.Hosts.Exists(host => IsOnDisk(host, key)))
+            if (_world.Hosts.Exists(host => IsOnDisk(host, key)))
                 continue;
             Ledger.Writes.Remove(key);
             if (!isFault)

@@ -44,7 +44,6 @@ internal sealed class Operator(World world)
     {
         // The command may have its effect although it fails.
         Ledger.Writes.Remove(Kinds.Vip.Key(old.Id));
-        Ledger.Undecided.Remove(Kinds.Vip.Key(old.Id));
         Ledger.Removed.Add(old.Id);
         return await world.CommandAsync(manager, $"floating-vip rm {old.Name}", () => manager.CallAsync(VipsApi.Remove.For(old.Id)))
             && await CreateVipAsync(manager, old.Vrid, first, second);
