@@ -23,7 +23,7 @@ public static class Protocol
     /// <summary>HTTP header of a request that a node passes on for a person: what is unknown in it is a mistake, not news.</summary>
     public const string ForwardedHeader = "X-OverlayNet-Forwarded";
 
-    /// <summary>HTTP header with the registry revision an answer comes from.</summary>
+    /// <summary>The registry revision that an answer comes from; in an agent's <c>GET /v1/watch</c>, that of its copy.</summary>
     public const string RevisionHeader = "X-OverlayNet-Revision";
 
     /// <summary>

@@ -81,7 +81,9 @@ internal static class AgentGeneration
         if (!long.TryParse(request.Query["incarnation"], CultureInfo.InvariantCulture, out var incarnation))
             return null;
         string? Header(string name) => request.Headers[name] is [{ Length: > 0 and <= MaxDigest } value] ? value : null;
-        var hasRevision = long.TryParse(request.Query["from"], CultureInfo.InvariantCulture, out var revision);
+        // An agent that asks for a whole copy has its revision only in the header.
+        var hasRevision = long.TryParse(Header(Protocol.RevisionHeader) ?? request.Query["from"], CultureInfo.InvariantCulture,
+            out var revision);
         var history = hasRevision && revision >= 0 ? Header(Protocol.HistoryHeader) : null;
         return new(new(incarnation, revision, history), Header(Protocol.ConfigurationHeader))
         {

@@ -23,7 +23,7 @@ internal static class ManagerDutyRoutes
             var node = Resolve.Node(call.Current, request.NodeId);
             await EtcdCompatibility.RequireAsync(call.Part.Store, node.Name, request.EtcdVersion, call.Aborted);
             call.Part.Store.ThrowIfWithoutPlace(request);
-            await call.Part.Rollback.AdmitAsync(call.Registry, node, request, call.Aborted);
+            await call.Part.Admission.AdmitAsync(call.Registry, node, request, call.Aborted);
             return await call.Part.Store.AddMemberAsync(request, call.Aborted);
         }),
         TokensApi.Role.Answer(

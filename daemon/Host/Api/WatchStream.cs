@@ -23,10 +23,11 @@ internal static class WatchStream
         // An open watch must not hold up the daemon's stop.
         using var ends = call.BeginStream();
         // An agent's copy without a history came through an earlier release, which drops the kinds of objects that it does not know.
-        var isPartial = context.Request.Headers.ContainsKey(Protocol.ManagersHeader)
-            && string.IsNullOrEmpty(context.Request.Headers[Protocol.HistoryHeader]);
+        var isPartial = from < 0 || (context.Request.Headers.ContainsKey(Protocol.ManagersHeader)
+            && string.IsNullOrEmpty(context.Request.Headers[Protocol.HistoryHeader]));
+        var have = from < 0 ? AgentGeneration.CopyOf(context.Request)?.Position.Revision : from;
         IAsyncEnumerable<ReadOnlyMemory<byte>> Lines(PendingKeepalive? keepalive) => call.Registry.Replica.Feed.ReadAsync(
-            from is null or < 0 ? null : from, incarnation, call.Services.Time, ends.Token, isPartial, keepalive, LastRevision);
+            have < 0 ? null : have, incarnation, call.Services.Time, ends.Token, isPartial, keepalive, LastRevision);
         // A removed node learns of its removal, and of nothing after it. A demoted one opens its watch again, as a worker.
         long? LastRevision() => call.IsRevoked ? call.Registry.Replica.ChangedAt(Keys.RemovedNodePrefix + call.Caller.NodeId) : null;
         try
@@ -79,7 +80,7 @@ internal static class WatchStream
     private static Task RefuseDivergedAsync(ApiCall call) =>
         call.Current.Nodes.GetValueOrDefault(call.Caller.NodeId ?? "") is { } node && call.Manager.Part is { } manager
         && call.Context.Request.Headers.Upgrade == Protocol.WatchWithHeartbeats && AgentGeneration.CopyOf(call.Context.Request) is { } copy
-            ? manager.Rollback.AdmitAsync(call.Registry, node, copy, call.Aborted)
+            ? manager.Admission.AdmitAsync(call.Registry, node, copy, call.Aborted)
             : Task.CompletedTask;
 
     private static async Task SendAsync(IAsyncEnumerable<ReadOnlyMemory<byte>> pieces, Stream stream, SemaphoreSlim writing,

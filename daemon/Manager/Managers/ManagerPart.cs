@@ -51,6 +51,7 @@ internal sealed class ManagerPart : IAsyncDisposable
         Health = new HealthSharing(() => Known, NodeId, _http, time, _loops.Stopping);
         Propagation = new Propagation(() => Peers.ExchangeSoon(_loops.Stopping), time);
         Rollback = new RollbackRepair(Store, Peers, Others, time);
+        Admission = new CopyAdmission(Store, Others, Rollback, time);
         Copies = new DivergedCopies(NodeId, node, host.Transport, time);
         Recovery = new RegistryRecovery(this, options, identity, node, directory, host);
         Backups = new BackupSchedule(
@@ -83,6 +84,8 @@ internal sealed class ManagerPart : IAsyncDisposable
     public Propagation Propagation { get; }
 
     public RollbackRepair Rollback { get; }
+
+    public CopyAdmission Admission { get; }
 
     public DivergedCopies Copies { get; }
 
@@ -277,7 +280,7 @@ internal sealed class ManagerPart : IAsyncDisposable
         {
             Part = this,
             Removal = new ManagerRemoval(Store, Registry, NodeId, id => id == NodeId ? IsWorking : Others.IsServing(id), _time),
-            NoticeLostNode = Rollback.Notice,
+            NoticeLostNode = Admission.Notice,
             Time = _time,
             Logger = logger,
         };
@@ -321,7 +324,7 @@ internal sealed class ManagerPart : IAsyncDisposable
     private async Task MaintainRegistryAsync(ClusterRegistry registry, CancellationToken stop)
     {
         await TryAsync(() => Rollback.BreakTieAsync(registry, stop));
-        await TryAsync(() => Rollback.TakeLostNodesAsync(registry, stop));
+        await TryAsync(() => Admission.TakeLostNodesAsync(registry, stop));
         await TryAsync(() => Rollback.TryAsync(registry, [], stop));
         await TryAsync(() => registry.Reports.UpdateConflictsAsync(stop));
         await TryAsync(() => BeginTimelineAsync(registry));

@@ -1,27 +1,25 @@
 using System.Collections.Concurrent;
 using System.Net;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 
 namespace OverlayNet.Daemon.Managers;
 
 /// <summary>
-/// Decides whether a node may give up its copy for the registry. When a copy shows that the registry was rolled back, this begins a new
-/// generation with the same content, so that leases and revisions are unique again. It discards no configuration.
+/// When a copy shows that the registry was rolled back, this begins a new generation with the same content, so that leases and revisions
+/// are unique again. It discards no configuration.
 /// </summary>
 internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, OtherManagers others, TimeProvider time)
 {
-    // A node asks again every few seconds for as long as no manager has its changes.
-    private static readonly TimeSpan EvidenceLife = TimeSpan.FromSeconds(15);
+    /// <summary>A node asks again every few seconds for as long as no manager has its changes.</summary>
+    public static readonly TimeSpan EvidenceLife = TimeSpan.FromSeconds(15);
 
     // Longer than a report counts: the manager that made the newer generation may have agreed with this one a moment ago.
     private static readonly TimeSpan NewerGenerationDelay = ManagerPeers.Fresh + TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<(string NodeId, bool IsStore), Evidence> _evidence = new();
     private readonly ConcurrentDictionary<string, long> _offeredAt = new();
-    private readonly ConcurrentDictionary<string, (LostNode Node, long At)> _lost = new();
 
     /// <param name="Incarnation">Of this registry when the node asked.</param>
     /// <param name="Node">Null: no node has the copy, which is a lease or another manager's newer store.</param>
@@ -31,56 +29,18 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
     public bool IsPending(long incarnation) =>
         others.NewerSeen is not null || _evidence.Any(entry => IsCurrent(entry.Value, incarnation));
 
-    /// <summary>Lets a node follow the registry, unless it would lose what it serves.</summary>
-    /// <exception cref="RegistryException">The node has to keep its copy for now.</exception>
-    public async Task AdmitAsync(ClusterRegistry registry, Node node, RegistryCopy copy, CancellationToken cancel)
+    /// <summary>A copy has changes that this incarnation of the registry lacks.</summary>
+    public void Notice(long incarnation, Node? node, RegistryCopy copy)
     {
-        if (registry.History.IsDeadEnd(node.Id, copy.Position))
-        {
-            // The copy is one of that manager's own store, and has the same fate.
-            if (node.Role == NodeRole.Manager && node.Id != store.Place.Name && !others.IsServing(node.Id))
-                throw Refuse.Unavailable("this manager's store has to join the others' first");
-        }
-        else if (await JudgeAsync(registry, node, copy, cancel) == CopyVerdict.Diverged)
-        {
-            // An earlier release would take any other refusal for a contact with the managers.
-            throw copy.Configuration is null ? Refuse.Outdated() : Refuse.Diverged(ManagerName(registry));
-        }
+        var (now, key) = (time.GetTimestamp(), (node?.Id ?? "", copy.IsStore));
+        var first = _evidence.TryGetValue(key, out var before) && IsCurrent(before, incarnation) ? before.FirstAt : now;
+        _evidence[key] = new Evidence(incarnation, node, copy, first, now);
     }
 
-    /// <summary>Lets a manager give up its own store for a place in this one, unless changes would be lost.</summary>
-    /// <exception cref="RegistryException">It has to keep its store.</exception>
-    public async Task AdmitAsync(ClusterRegistry registry, Node node, StoreJoinRequest request, CancellationToken cancel)
-    {
-        _offeredAt[node.Id] = time.GetTimestamp();
-        var verdict = request.Data is { IsStore: true } data ? await JudgeAsync(registry, node, data, cancel)
-            : await registry.Divergence.JudgeAsync(node, null, cancel);
-        if (verdict == CopyVerdict.Diverged)
-            throw Refuse.Diverged(ManagerName(registry));
-        if (verdict == CopyVerdict.Earlier && request.OnlyIfContradicted)
-            throw Refuse.Conflict(ErrorCodes.MemberIntact, "registry", null,
-                "this manager's etcd data is intact, and only has to catch up", "open the etcd ports between the managers");
-    }
-
-    public void Notice(LostNode caller) => _lost[caller.Node.Id] = (caller, time.GetTimestamp());
+    /// <summary>A manager has asked for a place in this store.</summary>
+    public void NoticeOffer(string nodeId) => _offeredAt[nodeId] = time.GetTimestamp();
 
     public void NoticeLostLease(RegistryPosition lease) => Notice(lease.Incarnation, null, new(lease, null));
-
-    /// <summary>A node that joined after the snapshot reveals a rollback too. In the next generation, it is listed.</summary>
-    public async Task TakeLostNodesAsync(ClusterRegistry registry, CancellationToken cancel)
-    {
-        foreach (var (id, (caller, at)) in _lost)
-        {
-            var current = registry.Current;
-            if (time.GetElapsedTime(at) > EvidenceLife || current.Nodes.GetValueOrDefault(id) is { Unadmitted: false })
-                _lost.TryRemove(id, out _);
-            else if (await registry.History.HasLostAsync(caller.Copy.Position, cancel))
-                Notice(current.Incarnation, caller.Node, caller.Copy);
-            else if (caller.Copy.Position.Incarnation < current.Incarnation
-                && await registry.Divergence.JudgeAsync(caller.Node, caller.Copy, cancel) != CopyVerdict.Diverged)
-                await registry.Reports.WaitForLostAsync(caller.Node, cancel);
-        }
-    }
 
     /// <summary>Managers outside this store that may still have the lost changes. Their store must win, so the repair waits.</summary>
     public IReadOnlyList<string> WaitsFor(ClusterRegistry registry) => store.IsExternal ? [] :
@@ -139,29 +99,6 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Oth
         {
             Puts = [RecoveryRecord.Of(current, recovery.Base ?? current.Position, recovery.History).ToPut(), lineage.ToPut()],
         }, cancel);
-    }
-
-    /// <exception cref="RegistryException">503: the copy is ahead of the registry, or contradicts it.</exception>
-    private async Task<CopyVerdict> JudgeAsync(ClusterRegistry registry, Node node, RegistryCopy copy, CancellationToken cancel)
-    {
-        var before = registry.Current.Incarnation;
-        // A first manager's own store needs no new generation: it holds no lease that the registry has not seen.
-        if (registry.History.IsDeadEnd(node.Id, copy.Position))
-            return await registry.Divergence.JudgeAsync(node, copy, cancel);
-        if (await registry.History.HasLostAsync(copy.Position, cancel))
-            Notice(before, node, copy);
-        else if (copy.Position.Incarnation <= registry.Current.Incarnation && !registry.History.Contradicts(copy.Position))
-            return await registry.Divergence.JudgeAsync(node, copy, cancel);
-        throw Refuse.Outdated();
-    }
-
-    private string ManagerName(ClusterRegistry registry) => registry.Current.Nodes.GetValueOrDefault(store.Place.Name)?.Name ?? "a manager";
-
-    private void Notice(long incarnation, Node? node, RegistryCopy copy)
-    {
-        var (now, key) = (time.GetTimestamp(), (node?.Id ?? "", copy.IsStore));
-        var first = _evidence.TryGetValue(key, out var before) && IsCurrent(before, incarnation) ? before.FirstAt : now;
-        _evidence[key] = new Evidence(incarnation, node, copy, first, now);
     }
 
     private IEnumerable<Evidence> Current(ClusterRegistry registry)

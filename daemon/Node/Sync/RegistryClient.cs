@@ -184,6 +184,7 @@ public sealed class RegistryClient(HttpClient http, ManagerSelector selector, Ti
                 {
                     { "Connection", "Upgrade" },
                     { "Upgrade", Protocol.WatchWithHeartbeats },
+                    { Protocol.RevisionHeader, Known().Incarnation == 0 ? null : Names.Text(Known().Revision) },
                     { Protocol.HistoryHeader, Known().Position.History },
                     { Protocol.ConfigurationHeader, ClusterConfiguration.DigestOf(Known()) },
                     { Protocol.ManagersHeader, string.Join(' ', Known().Managers.Select(node => node.Name)) },

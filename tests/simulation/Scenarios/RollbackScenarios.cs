@@ -7,6 +7,22 @@ namespace OverlayNet.Simulation.Scenarios;
 internal static class RollbackScenarios
 {
     [Cluster(1, 1)]
+    public static async Task A_node_that_asks_for_a_whole_copy_still_reveals_a_rollback(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        var hasLater = await s.CreateNetworkAsync(s[1]);
+        var isFailing = true;
+        Script.FailChanges(s[2], () => isFailing);
+        await s.CreateNetworkAsync(s[1]);
+
+        s.Faults.RollBack(s[1]);
+        isFailing = false;
+
+        await s.ChooseAsync(s[1], take: s[2]);
+        await s.UntilAsync(hasLater);
+    }
+
+    [Cluster(1, 1)]
     public static async Task A_worker_keeps_a_floating_VIP_that_its_manager_has_lost(Script s)
     {
         s.Faults.SnapshotDisks();
