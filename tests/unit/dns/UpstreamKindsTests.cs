@@ -120,9 +120,17 @@ public sealed class UpstreamKindsTests : IDisposable
     [Fact]
     public void AServerThatOnlyTakesTcpIsAskedSo()
     {
-        _upstream.Script = _ => Silence();
+        var (gate, isTimePassing) = (new Lock(), true);
+        _upstream.Script = _ =>
+        {
+            lock (gate)
+                return isTimePassing ? Silence() : [];
+        };
         _upstream.TcpScript = Good;
         AllResolve();
+        // Otherwise a late retransmission would make the next TCP query time out.
+        lock (gate)
+            isTimePassing = false;
         Assert.Equal(["192.0.2.80"], _server.Ask("another.example", RrType.A).Data);
         // By name, because retransmissions of the earlier queries may still arrive.
         lock (_upstream.Seen)
