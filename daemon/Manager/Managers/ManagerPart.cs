@@ -97,7 +97,7 @@ internal sealed class ManagerPart : IAsyncDisposable
     public string? StoreProblem => Store.Trouble.Length > 0 ? Store.Trouble
         : Registry is null ? "the manager is still opening the cluster database"
         : Store.Etcd?.Client.DeniesWrites == true ? "etcd denies this manager's writes; its user needs readwrite permission on /overlaynet/"
-        : Others.Newer is not null ? "another manager has newer cluster state"
+        : Others.Newer is not null || _divergence.IsBehindHalf ? "another manager has newer cluster state"
         : Store.IsExternal ? IsWorking ? null : $"the external etcd does not answer: {Store.Etcd?.Client.Trouble}"
         : Store.Record is null ? null
         : !Store.Process.IsRunning ? $"etcd exited: {Store.Process.ExitReason}"
@@ -265,7 +265,8 @@ internal sealed class ManagerPart : IAsyncDisposable
             Events = _events,
             NodeTimeout = _options.UnmanagedAfter,
             IsStoreShared = Store.IsExternal,
-            IsRolledBack = incarnation => Rollback.IsPending(incarnation) || Store.DivergedData is not null,
+            IsRolledBack = incarnation => Rollback.IsPending(incarnation) || Store.DivergedData is not null || _divergence.IsBehindHalf,
+            IsBeingRestored = () => Recovery.IsRestoring,
             IsSuperseded = () => Others.IsSuperseded,
             IsRunningManager = id => id == NodeId || Peers.Reports.Any(report => report.NodeId == id),
         }, _loops.Stopping);

@@ -15,10 +15,16 @@ internal sealed class MemberDivergence(TimeProvider time)
 
     private (long Since, IRegistryStore Store)? _outvoted;
     private volatile string? _unreadable;
+    private bool _isTie;
 
     public bool IsSuspected => _outvoted is not null;
 
-    public bool IsCertain => _outvoted is { } found && time.GetElapsedTime(found.Since) > Grace;
+    public bool IsCertain => IsLasting && !_isTie;
+
+    /// <summary>Half of the members have a later generation. They would have no majority without this one, so it keeps running.</summary>
+    public bool IsBehindHalf => IsLasting && _isTie;
+
+    private bool IsLasting => _outvoted is { } found && time.GetElapsedTime(found.Since) > Grace;
 
     /// <summary>The member has a record that cannot be parsed. Counts once: if a rebuilt member has it too, so do the others.</summary>
     public void NoteUnreadable(ManagerStore store) => _unreadable ??= store.Record?.DataDirectory;
@@ -32,12 +38,15 @@ internal sealed class MemberDivergence(TimeProvider time)
             _outvoted = null;
             return;
         }
-        var different = 0;
-        foreach (var view in views.Where(view => view.Serving && view.StoreToken == record.Token))
+        var (different, others) = (0, views.Where(view => view.Serving && view.StoreToken == record.Token).ToList());
+        foreach (var view in others)
         {
             if (view.Position.Incarnation != registry.Current.Incarnation || await registry.History.HasLostAsync(view.Position, cancel))
                 different++;
         }
-        _outvoted = different * 2 <= etcd.Client.Members.Count ? null : _outvoted?.Store == etcd ? _outvoted : (time.GetTimestamp(), etcd);
+        var (later, members) = (others.Count(view => view.Position.Incarnation > registry.Current.Incarnation), etcd.Client.Members.Count);
+        _isTie = different * 2 <= members;
+        _outvoted = _isTie && (later == 0 || later * 2 != members) ? null
+            : _outvoted?.Store == etcd ? _outvoted : (time.GetTimestamp(), etcd);
     }
 }

@@ -16,6 +16,10 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
     private static readonly TimeSpan LookForRegistry = TimeSpan.FromMilliseconds(50), RenewalTimeout = TimeSpan.FromSeconds(30);
 
     private volatile BackupFile? _restoring;
+    private int _restores;
+
+    /// <inheritdoc cref="IServedRegistry.IsBeingRestored"/>
+    public bool IsRestoring => Volatile.Read(ref _restores) > 0;
 
     private ManagerStore Store => manager.Store;
 
@@ -141,7 +145,6 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
     public async Task<StepsReport> RestoreAsync(RestoreRequest request, CancellationToken cancel)
     {
         ExternalStore.RefuseRestore(options);
-        var steps = new StepLog(manager.Events, "restore", Self.NodeName);
         var (backup, restored) = LoadBackup(request.File);
         Self.RefuseOther(request.NodeName, request.Address);
         if (Store.Record is not null && ObjectSize.Problem(backup.Content) is { } problem)
@@ -165,6 +168,23 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
                 "the cluster database is healthy, and a restore would discard all changes made since the backup",
                 "add --dry-run to list the changes, or --force to restore anyway");
         }
+        var count = request.DryRun ? 0 : 1;
+        Interlocked.Add(ref _restores, count);
+        try
+        {
+            return await MergeAndReplaceAsync(request, backup, restored, cancel);
+        }
+        finally
+        {
+            Interlocked.Add(ref _restores, -count);
+        }
+    }
+
+    /// <param name="restored">The registry in the backup.</param>
+    private async Task<StepsReport> MergeAndReplaceAsync(RestoreRequest request, BackupFile backup, Snapshot restored,
+        CancellationToken cancel)
+    {
+        var steps = new StepLog(manager.Events, "restore", Self.NodeName);
         var (stored, unreadable) = await TryExportAsync(cancel);
         var present = stored?.Try() ?? Snapshot;
         // The agent may have followed another manager while this one's etcd was cut off.

@@ -32,6 +32,12 @@ internal sealed class RestorePlan
         _replaced = (stored ?? backup).ToState();
         if (!keepsNewer && !isDiverged && stored is not null && !_replaced.Diverged.IsEmpty)
             _restore.Note(RestoreChanges.OfDiscardedCopies(DivergenceReport.InOrder(_replaced.Diverged.Values)));
+        // Otherwise no manager of this side could take the other.
+        if (isDiverged && _restore.State.WasRemoved(self.Id))
+        {
+            _restore.Apply(new Transaction { Deletes = [Keys.RemovedNodePrefix + self.Id] });
+            _restore.Note($"the backup had removed node {self.Name}, which stays a manager; to remove it again, use 'overlaynet node rm'");
+        }
         if (present.Nodes.IsEmpty)
         {
             _restore.Note(RestoreChanges.OfNewHost(_restore.Backup));

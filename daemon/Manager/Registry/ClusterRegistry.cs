@@ -74,6 +74,8 @@ public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
     /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
     public bool IsRolledBack => _core.Options.IsRolledBack(Current.Incarnation);
 
+    public bool IsBeingRestored => _core.Options.IsBeingRestored();
+
     public long SeenRevision => Replica.Leases.Revision;
 
     internal TimeProvider Time => _core.Time;

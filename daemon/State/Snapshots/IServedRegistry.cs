@@ -12,6 +12,9 @@ public interface IServedRegistry
     /// <summary>Nodes know a later state of this generation.</summary>
     bool IsRolledBack { get; }
 
+    /// <summary>A restore on this manager has read the store, and will replace it.</summary>
+    bool IsBeingRestored { get; }
+
     /// <summary>Whether a node's copy has diverged.</summary>
     /// <param name="nodeId">Null: that of any node, or any manager's store.</param>
     bool HasDiverged(string? nodeId = null);

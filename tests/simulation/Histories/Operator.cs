@@ -240,12 +240,13 @@ internal sealed class Operator(World world)
         && !host.Daemon!.Manager!.Store.HasData && host.Machine.Identity!.Current.Certificate.NotAfter < world.Lan.Clock.UtcNow);
 
     /// <summary>
-    /// Whether a member's log contradicts the manager's only after its last change of the registry. The command is printed for any store
-    /// that stays closed, but any other needs its ports opened, or has to be rebuilt without a command.
+    /// Whether a member's log contradicts the manager's only after its last change of the registry, or the manager has no majority
+    /// without it. The command is printed for any store that stays closed, but any other needs its ports opened, or has to be rebuilt
+    /// without a command.
     /// </summary>
     private bool CannotCatchUp(string name, Host manager) =>
         world.Hosts.Find(host => host.Name == name)!.StoredLog is { } own && manager.StoredLog is { } log
-        && !log.Continues(own) && log.Continues(own.LastChange);
+        && !log.Continues(own) && (log.Continues(own.LastChange) || (own.Index == log.Index && log.Members.Count % 2 == 0));
 
     private sealed class EndOfChoice : IDisposable
     {

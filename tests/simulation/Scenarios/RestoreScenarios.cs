@@ -35,6 +35,39 @@ internal static class RestoreScenarios
         s.Expect(s.Registry.Endpoints.Values.Any(endpoint => endpoint.Name == "late"));
     }
 
+    [Cluster(3, 0)]
+    public static async Task A_manager_takes_no_change_that_its_running_restore_would_discard(Script s)
+    {
+        // The restore reads the store, and then waits for this manager's answer.
+        s.Faults.PowerOff(s[2]);
+        await s.WaitAsync(5);
+        var restore = s.RestoreAsync(s[3]);
+        await s.WaitAsync(0.5);
+
+        await s.RefusedAsync(s.Commands.RotateTokenAsync(s[3]), "a restore is running");
+
+        await s.DoAsync(restore);
+        await s.DoAsync(s.Commands.RotateTokenAsync(s[3]));
+    }
+
+    [Cluster(1, 1)]
+    public static async Task A_manager_can_take_a_copy_that_has_removed_it(Script s)
+    {
+        s.Faults.Destroy(s[2]);
+        await s.DoAsync(s.Commands.RemoveNodeAsync(s[1], "node2"));
+        var hasLater = await s.CreateNetworkAsync(s[1]);
+        s.Faults.PowerOff(s[1]);
+        await s.DoAsync(s.RestoreAsync(s[2]));
+        s.Faults.Boot(s[1]);
+        await s.WaitAsync(10);
+        await s.DoAsync(s.Commands.JoinAsync(s[1], s[2]));
+
+        await s.ChooseAsync(s[2], take: s[1]);
+
+        await s.ConvergeAsync();
+        s.Expect(hasLater() && s.Registry.Managers.Count() == 2);
+    }
+
     [Cluster(4, 0)]
     public static async Task Recover_on_the_staler_of_two_survivors_is_refused(Script s)
     {

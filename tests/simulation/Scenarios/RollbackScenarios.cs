@@ -154,23 +154,23 @@ internal static class RollbackScenarios
     [Cluster(3, 1)]
     public static async Task A_member_that_follows_the_rolled_back_majoritys_log_with_other_data_keeps_its_changes(Script s)
     {
-        s.Faults.SnapshotDisks();
-        // The majority will hold an election for the same term.
-        s.Faults.Election();
-        var hasLater = await s.CreateNetworkAsync(s[3]);
-        s.Faults.ClosePorts(s[3], ApiPort, EtcdClientPort, EtcdPeerPort);
-        s.Faults.RollBack(s[1], s[2]);
-        await s.WaitAsync(10);
-        while (s[1].StoredLog!.Index < s[3].StoredLog!.Index)
-            await s.DoAsync(s.Commands.WriteNothingAsync(s[1]));
+        var hasLater = await FollowWithOtherDataAsync(s);
 
-        s.Faults.Heal();
-
-        await s.UntilAsync(() => s[3].StoredLog!.Index == s[1].StoredLog!.Index);
         await s.UntilStatusAsync(s[3], "its data has changes that the other managers lack");
         await s.ChooseAsync(s[1], take: s[3]);
         await s.ConvergeAsync();
         s.Expect(hasLater());
+    }
+
+    [Cluster(3, 0)]
+    public static async Task One_of_two_members_that_has_other_data_is_demoted(Script s)
+    {
+        await FollowWithOtherDataAsync(s);
+        await s.ChooseAsync(s[1], take: null);
+        await s.DoAsync(s.Commands.SetRoleAsync(s[1], s[2], NodeRole.Worker));
+
+        await s.WaitAsync(60);
+        await s.RepairAsync(s[1], "node demote node3");
     }
 
     [Cluster(4, 1)]
@@ -338,5 +338,23 @@ internal static class RollbackScenarios
         await s.ChooseAsync(s[1], take: null);
 
         await s.UntilAsync(() => Certified() == NodeRole.Worker);
+    }
+
+    /// <summary>Rolls back node1 and node2, so that the member of node3 follows their log although it alone has a network.</summary>
+    /// <returns>Tells whether the registry has that network.</returns>
+    private static async Task<Func<bool>> FollowWithOtherDataAsync(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        // The majority will hold an election for the same term.
+        s.Faults.Election();
+        var hasLater = await s.CreateNetworkAsync(s[3]);
+        s.Faults.ClosePorts(s[3], ApiPort, EtcdClientPort, EtcdPeerPort);
+        s.Faults.RollBack(s[1], s[2]);
+        await s.WaitAsync(10);
+        while (s[1].StoredLog!.Index < s[3].StoredLog!.Index)
+            await s.DoAsync(s.Commands.WriteNothingAsync(s[1]));
+        s.Faults.Heal();
+        await s.UntilAsync(() => s[3].StoredLog!.Index == s[1].StoredLog!.Index);
+        return hasLater;
     }
 }
