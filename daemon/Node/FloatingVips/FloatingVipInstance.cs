@@ -356,7 +356,8 @@ internal sealed class FloatingVipInstance : IDisposable
     // The routers look themselves; this says when, and again for a while: an address may go before the next one comes.
     private void FollowInterfaces(HostView host)
     {
-        var seen = string.Join('\n', Plan.Gate.Interfaces.Concat(Plan.Gate.Macvlans).Select(host.Describe));
+        var own = Plan.Members.SelectMany(member => member.Config.Owned).Select(owned => owned.Address);
+        var seen = string.Join('\n', Plan.Gate.Interfaces.Concat(Plan.Gate.Macvlans).Select(name => host.Describe(name, own)));
         if (seen != _seen)
             (_seen, _lookUntil) = (seen, BootClock.Now + LookFor);
         // Routes and rules also go with other interfaces, and when a network manager reloads.

@@ -31,6 +31,12 @@ internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<Lin
 
     public IReadOnlyList<LinkAddress> Addresses => addresses.Value;
 
+    private ILookup<int, string> FixedAddresses => field ??= Addresses.Where(address => address.Protocol != VrrpInterface.VirtualProtocol)
+        .Select(address => (address.Interface, Text: $"{address.Address}")).OrderBy(one => one.Text, StringComparer.Ordinal)
+        .ToLookup(one => one.Interface, one => one.Text);
+
+    private HashSet<(int, IPAddress)> Present => field ??= [.. Addresses.Select(address => (address.Interface, address.Address))];
+
     public Link? Link(string name) => _byName[name].FirstOrDefault();
 
     /// <exception cref="KernelException">There is none.</exception>
@@ -41,13 +47,11 @@ internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<Lin
     public bool InterfaceUp(string name) => Link(name) is { IsUp: true } link && (link.Flags & LinkFlags.LowerUp) != 0;
 
     /// <summary>What somebody may change at an interface, for comparison: its MAC address, its state and its addresses.</summary>
-    public string Describe(string name) => Link(name) is not { } link ? name
-        : string.Join(
-            ' ', [name, $"{link.Mac} {link.IsUp}", .. addresses.Value.Where(address => address.Interface == link.Index)
-                .Select(address => $"{address.Address}").Order(StringComparer.Ordinal)]);
+    /// <param name="own">The floating VIPs that count. The others come and go without concerning these.</param>
+    public string Describe(string name, IEnumerable<IPAddress> own) => Link(name) is not { } link ? name
+        : string.Join(' ', [name, $"{link.Mac} {link.IsUp}", .. FixedAddresses[link.Index], .. own.Where(one => HasAddress(name, one))]);
 
-    public bool HasAddress(string name, IPAddress wanted) =>
-        Link(name) is { } link && addresses.Value.Any(address => address.Interface == link.Index && address.Address.Equals(wanted));
+    public bool HasAddress(string name, IPAddress wanted) => Link(name) is { } link && Present.Contains((link.Index, wanted));
 
     /// <summary>The running processes with that name. Zombies do not count.</summary>
     public int CountProcesses(string comm) => _pidsByName.Value[comm].Count(pid => ProcessTable.StartTime(pid) is not null);
