@@ -53,9 +53,9 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
         network.Mtu > 0 ? network.Mtu : OverlayMtu.Of(config.UnderlayAddress, config.UnderlayMtu, network.Encrypted);
 
     /// <summary>Brings the network to its desired state as far as the kernel lets it.</summary>
-    /// <param name="linksOnly">See <see cref="OverlayScope.Links"/>.</param>
-    internal void Run(bool linksOnly = false)
+    internal void Run(ResyncDepth depth = ResyncDepth.All)
     {
+        var linksOnly = depth < ResyncDepth.All;
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var links = new RouteLinks(socket);
         if (!OwnedNamespace.Claim(report, socket, network.Netns, _mark))
@@ -95,7 +95,8 @@ internal sealed class NetworkReconciler(Reconciliation report, OverlayConfig con
             exit is null ? null : TransitReconciler.ExitName,
         ];
         RepairSysctls(addressed.OfType<string>().SelectMany(NamespaceSysctls.AddressedLink));
-        EnsureAddresses(socket, bridge, nodeLink, ingress, transit, exit);
+        if (depth >= ResyncDepth.Routes)
+            EnsureAddresses(socket, bridge, nodeLink, ingress, transit, exit);
         if (linksOnly)
             return;
         EnsureTables(socket, bridge.Index, tables);

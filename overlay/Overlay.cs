@@ -40,22 +40,20 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     private bool _hasApplied;
 
     /// <inheritdoc/>
-    public OverlayReport Apply(OverlayConfig config) => Run(config, dryRun: false);
+    public OverlayReport Apply(OverlayConfig config) => Pass(config, dryRun: false);
 
     /// <inheritdoc/>
     public OverlayReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null) =>
-        NetworkNamespace.RunOnThread(() =>
-            before with { Networks = after.Networks, Tunnel = after.Tunnel, Cluster = after.Cluster, TunnelOnly = after.TunnelOnly }
-                == after
+        before with { Networks = after.Networks, Tunnel = after.Tunnel, Cluster = after.Cluster, TunnelOnly = after.TunnelOnly } == after
             ? Change(before, after, compare ?? OverlayScope.Nothing)
-            : Pass(after, dryRun: false));
+            : Pass(after, dryRun: false);
 
     /// <inheritdoc/>
     public OverlayReport Plan(OverlayConfig config)
     {
         // By an instance of its own: doctor asks while an application may be using the namespaces that this one holds.
         using var observer = new Overlay(hostPath, time, sysctls);
-        return observer.Run(config, dryRun: true);
+        return observer.Pass(config, dryRun: true);
     }
 
     /// <summary>Deletes firewall rules that a saved ruleset has brought back, on a host that is not a member of a cluster.</summary>
@@ -78,8 +76,6 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         _firewall.Dispose();
         _closer.Dispose();
     }
-
-    private OverlayReport Run(OverlayConfig config, bool dryRun) => NetworkNamespace.RunOnThread(() => Pass(config, dryRun));
 
     private OverlayReport Pass(OverlayConfig config, bool dryRun)
     {
@@ -144,8 +140,9 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         {
             report.Try(network.Name, $"apply network {network.Name}", () =>
             {
-                if (compare.Networks.Contains(network.Name) || !old.TryGetValue(network.Netns, out var was)
-                    || !TryChange(report, after, was, network, host, compare.Links.Contains(network.Name)))
+                var depth = compare.DepthOf(network.Name);
+                if (depth == ResyncDepth.All || !old.TryGetValue(network.Netns, out var was)
+                    || !TryChange(report, after, was, network, host, depth))
                     Compare(report, after, network, host);
                 else if (before.TunnelOnly != after.TunnelOnly)
                     NetworkFirewall.Apply(report, after, network, _held[network.Netns]);
@@ -177,7 +174,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
 
     /// <returns>False when the network has to be compared entirely.</returns>
     private bool TryChange(Reconciliation report, OverlayConfig config, OverlayNetwork was, OverlayNetwork network, NetworkNamespace host,
-        bool compareLinks)
+        ResyncDepth depth)
     {
         if (!_held.TryGetValue(network.Netns, out var netns))
             return false;
@@ -206,10 +203,10 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
                 && !new NetworkReconciler(report, config, network, host, netns, _tunnelNetns, NftOf(network)).Attach(change.Arrived))
                 return false;
         }
-        if (!compareLinks)
+        if (depth == ResyncDepth.None)
             return true;
         var found = report.Count;
-        new NetworkReconciler(report, config, network, host, netns, _tunnelNetns, NftOf(network)).Run(linksOnly: true);
+        new NetworkReconciler(report, config, network, host, netns, _tunnelNetns, NftOf(network)).Run(depth);
         return report.Count == found;
     }
 

@@ -18,8 +18,7 @@ public sealed record NamespaceAppeared : OverlayEvent;
 
 /// <summary>Something of ours changed (by hand, or by our own Apply), or changes were missed: apply again.</summary>
 /// <param name="Network">Name of the network; null: the host, or unknown.</param>
-/// <param name="LinksOnly">A link, an address or a route of the network: see <see cref="OverlayScope.Links"/>.</param>
-public sealed record OverlayChanged(string? Network, bool LinksOnly = false) : OverlayEvent;
+public sealed record OverlayChanged(string? Network, ResyncDepth Depth = ResyncDepth.All) : OverlayEvent;
 
 /// <summary>The host's firewall or routing rules, forwarding settings or bridges changed (also by our own Apply).</summary>
 public sealed record HostChanged : OverlayEvent;
@@ -158,18 +157,28 @@ public sealed class OverlayMonitor : IDisposable
             case { Removed: true, Subject: Link link }:
                 var endpoint = network.Network.Endpoints.FirstOrDefault(endpoint => endpoint.HostInterface == link.Name);
                 if (endpoint is null || !Check(network.Name, endpoint))
-                    Raise(new OverlayChanged(network.Name, LinksOnly: true));
+                    Raise(new OverlayChanged(network.Name, DepthOf(link, isRemoved: true)));
                 break;
             // Resolution of what the node itself talks to comes and goes all the time on its link; the bridge's entries are ours.
             case { Subject: Neighbour neighbour }
                 when neighbour.Interface != network.Bridge || network.Expected.Agrees(neighbour, notification.Removed):
             case { Subject: FdbEntry entry } when network.Expected.Agrees(entry, notification.Removed, network.Vxlan):
                 break;
+            case { Subject: Link link }:
+                Raise(new OverlayChanged(network.Name, DepthOf(link, isRemoved: false)));
+                break;
             default:
-                Raise(new OverlayChanged(network.Name, LinksOnly: notification.Subject is not (Neighbour or FdbEntry)));
+                var isEntry = notification.Subject is Neighbour or FdbEntry;
+                Raise(new OverlayChanged(network.Name, isEntry ? ResyncDepth.All : ResyncDepth.Routes));
                 break;
         }
     }
+
+    /// <summary>A link that goes down loses its IPv4 routes without a notification. A container's port has none.</summary>
+    private static ResyncDepth DepthOf(Link link, bool isRemoved) =>
+        (link.IsUp && !isRemoved) || link.Name.StartsWith(EndpointReconciler.PortPrefix, StringComparison.Ordinal)
+            ? ResyncDepth.Links
+            : ResyncDepth.Routes;
 
     private void OnHostMissed()
     {
@@ -212,7 +221,7 @@ public sealed class OverlayMonitor : IDisposable
         else if (_config is { } config
             && config.Networks.FirstOrDefault(one => name.StartsWith(TransitReconciler.OutsideName(config, one), StringComparison.Ordinal))
                 is { } own)
-            Raise(new OverlayChanged(own.Name, LinksOnly: true));
+            Raise(new OverlayChanged(own.Name, ResyncDepth.Routes));
     }
 
     private void OnMissed(string network)

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
@@ -31,6 +32,9 @@ internal sealed partial class DataPlane(
     private Applied? _applied;
     private readonly DnsPlanner _dnsPlanner = new();
     private readonly ResyncRounds _rounds = new(time);
+
+    // The ids of the endpoints that drain, by the plan of a network's services.
+    private readonly ConditionalWeakTable<IReadOnlyList<VipService>, List<string>> _leaving = [];
 
     // What failed or was damaged is not as remembered, and the next application compares it: everything, or these networks.
     private bool _troubled;
@@ -83,8 +87,7 @@ internal sealed partial class DataPlane(
         var spans = traces.BeginApply(input.Snapshot.Revision, input.Node.NodeId);
         try
         {
-            // One thread for all parts, which would each start several of their own to enter namespaces.
-            return NetworkNamespace.RunOnThread(() => ApplyAll(input, resync));
+            return ApplyAll(input, resync);
         }
         finally
         {
@@ -146,8 +149,8 @@ internal sealed partial class DataPlane(
         var took = time.GetElapsedTime(started);
         if (whole)
             _rounds.Restart();
-        // The work is done on several threads. The process's time counts other work too, and the clock's counts waiting: the lesser
-        // is nearer. A turn that came together with a change says nothing about what comparing costs.
+        // The process's time counts other work too, and the clock's counts waiting: the lesser is nearer. A turn that came together
+        // with a change says nothing about what comparing costs.
         else if (turn is not null && repairing && pass.Troubled.Count == 0)
             _rounds.Spent(TimeSpan.FromTicks(Math.Min(took.Ticks, (Environment.CpuUsage.TotalTime - used).Ticks)));
         DaemonInstruments.Apply.Record(took.TotalSeconds, DaemonInstruments.Tag("scope", whole || turn is not null ? "whole" : "change"));
@@ -196,11 +199,10 @@ internal sealed partial class DataPlane(
 
     private (long, IReadOnlyDictionary<string, long>) CountDraining(VipConfig config)
     {
-        var flows = config.Networks.SelectMany(network => network.Services).SelectMany(service => service.RealServers)
-            .Where(server => server.IsLeaving).Select(server => server.EndpointId).Distinct().ToDictionary(id => id, _ => 0L);
+        var flows = config.Networks.SelectMany(LeavingIn).Distinct().ToDictionary(id => id, _ => 0L);
         if (flows.Count == 0)
             return (config.Revision, flows);
-        var draining = config.Networks.Where(network => network.Services.Any(service => service.RealServers.Any(s => s.IsLeaving)));
+        var draining = config.Networks.Where(network => LeavingIn(network).Count > 0);
         foreach (var statistics in balancers.ReadStatistics(config with { Networks = [.. draining] }))
         {
             if (flows.TryGetValue(statistics.EndpointId, out var count))
@@ -208,6 +210,9 @@ internal sealed partial class DataPlane(
         }
         return (config.Revision, flows);
     }
+
+    private List<string> LeavingIn(VipNetwork network) => _leaving.GetOrAdd(network.Services,
+        services => [.. services.SelectMany(service => service.RealServers).Where(one => one.IsLeaving).Select(one => one.EndpointId)]);
 
     /// <param name="before">What was applied last; null: nothing yet.</param>
     private void ApplyOverlay(Pass pass, OverlayConfig? before, OverlayConfig config)

@@ -68,12 +68,8 @@ public sealed partial class Reconciler(SnapshotFollower follower, PlanInputReade
 
     /// <summary>Asks for a resync soon: something of ours may have changed there. Cheap, from any thread.</summary>
     /// <param name="changed">Where; null: anywhere.</param>
-    public void Repair(OverlayChanged? changed = null) => Schedule(RepairDelay, due => changed switch
-    {
-        { Network: { } name, LinksOnly: true } => due with { Notified = due.Notified with { Links = due.Notified.Links.Add(name) } },
-        { Network: { } name } => due with { Notified = due.Notified with { Networks = due.Notified.Networks.Add(name) } },
-        _ => due with { Whole = true },
-    });
+    public void Repair(OverlayChanged? changed = null) => Schedule(RepairDelay,
+        due => changed?.Network is { } name ? due with { Notified = due.Notified.With(name, changed.Depth) } : due with { Whole = true });
 
     /// <summary>Asks for a resync of the host's firewall and sysctls. Cheap, from any thread.</summary>
     public void CompareHost() => Schedule(HostDelay, due => due with { Notified = due.Notified with { Host = true } });

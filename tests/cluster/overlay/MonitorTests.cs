@@ -105,6 +105,35 @@ public sealed class MonitorTests : IDisposable
     }
 
     [Fact]
+    public void A_resync_as_deep_as_the_monitor_asks_repairs_the_damage_and_a_port_needs_no_routes()
+    {
+        var host = _underlay.Hosts[0];
+        _underlay.Apply(new TestNetwork("web", 5209).With(host, _underlay.Container("a"), 11));
+        _monitor.Watch(host.Config);
+        var (link, port) = ($"ip -n {host.Netns("web")} link set", host.Config.Networks[0].Endpoints[0].HostInterface);
+
+        Assert.Equal(ResyncDepth.Links, ScopeAfter($"{link} {port} type bridge_slave learning on").DepthOf("web"));
+        foreach (var damage in new[] { $"{link} {port} down", $"{link} {port} nomaster", $"{link} br0 down && {link} br0 up" })
+        {
+            Assert.NotEmpty(host.Overlay.ApplyChange(host.Config, host.Config, ScopeAfter(damage)).Changes);
+            Assert.True(host.Apply().InSync, damage);
+        }
+
+        OverlayScope ScopeAfter(string damage)
+        {
+            // Also waits for the notifications that an earlier change still causes.
+            while (_events.TryTake(out _, TimeSpan.FromSeconds(2)))
+            {
+            }
+            Array.ForEach(damage.Split(" && "), command => Shell.Run(command));
+            var scope = OverlayScope.Nothing.With("web", Wait<OverlayChanged>(damage).Depth);
+            while (_events.TryTake(out var heard, TimeSpan.FromMilliseconds(100)))
+                scope = heard is OverlayChanged changed ? scope.With("web", changed.Depth) : scope;
+            return scope;
+        }
+    }
+
+    [Fact]
     public void AnEndpointThatWasGoneBeforeWatchingIsReported()
     {
         var host = _underlay.Hosts[0];
