@@ -52,6 +52,15 @@ public static unsafe class NamedNamespaces
     /// <exception cref="KernelException">No such name, or a stale file that nothing is mounted on.</exception>
     public static NetworkNamespace OpenPinned(string name)
     {
+        try
+        {
+            // Needs no thread in pid 1's mount namespace.
+            return NetworkNamespace.Open(PathOf(name), root: MountsAreTheHosts.Value ? "" : "/proc/1/root");
+        }
+        catch (KernelException) when (!MountsAreTheHosts.Value)
+        {
+            // Pid 1 may run in a chroot.
+        }
         NetworkNamespace? opened = null;
         InHostMounts(() => opened = NetworkNamespace.Open(PathOf(name)));
         return opened!;

@@ -12,9 +12,6 @@ public sealed unsafe class NetworkNamespace : IDisposable
 {
     private const nuint NsGetNsType = 0xb703; // NS_GET_NSTYPE, linux/nsfs.h
 
-    // True on threads made by RunOnNewThread: they may change namespaces, as they never serve anybody else.
-    [ThreadStatic]
-    private static bool _movable;
     private readonly SafeFileHandle _handle;
 
     private NetworkNamespace(SafeFileHandle handle, string path)
@@ -31,9 +28,12 @@ public sealed unsafe class NetworkNamespace : IDisposable
 
     /// <summary>Opens the namespace a path stands for.</summary>
     /// <exception cref="KernelException">The path does not exist, or is not a network namespace (EINVAL).</exception>
-    public static NetworkNamespace Open(string path)
+    public static NetworkNamespace Open(string path) => Open(path, root: "");
+
+    /// <param name="root">The directory that the path is resolved in.</param>
+    internal static NetworkNamespace Open(string path, string root)
     {
-        var fd = Libc.Open(path, Libc.O_RDONLY | Libc.O_CLOEXEC, 0);
+        var fd = Libc.Open(root + path, Libc.O_RDONLY | Libc.O_CLOEXEC, 0);
         if (fd < 0)
             throw Libc.Failure($"network namespace {path}");
         var handle = new SafeFileHandle(fd, ownsHandle: true);
@@ -66,33 +66,28 @@ public sealed unsafe class NetworkNamespace : IDisposable
     /// <summary>The namespace the process started in (its main thread never moves).</summary>
     public static NetworkNamespace OpenHost() => Open("/proc/self/ns/net");
 
-    /// <summary>
-    /// Runs a function inside this namespace: on a thread of its own that ends with it, or right here when this thread
-    /// was made for such work already (<see cref="RunOnThread(Action)"/>), which then goes back to where it was.
-    /// </summary>
+    /// <summary>Runs a function inside this namespace, on the calling thread, which then goes back to where it was.</summary>
     /// <exception cref="KernelException">setns failed. What <paramref name="function"/> throws comes through as it is.</exception>
     public T Run<T>(Func<T> function)
     {
-        if (_movable)
+        // /proc/self shows the main thread's namespace to all threads.
+        if (Libc.GetTid() == Environment.ProcessId)
         {
-            using var before = OpenCurrent();
-            Enter();
-            try
-            {
-                return function();
-            }
-            finally
-            {
-                before.Enter();
-            }
+            T result = default!;
+            RunOnNewThread(() => result = Run(function));
+            return result;
         }
-        T result = default!;
-        RunOnNewThread(() =>
+        using var before = OpenCurrent();
+        Enter();
+        try
         {
-            Enter();
-            result = function();
-        });
-        return result;
+            return function();
+        }
+        finally
+        {
+            if (Libc.SetNs(before.Fd, Libc.CLONE_NEWNET) != 0)
+                Environment.FailFast($"a thread cannot leave network namespace {Path}");
+        }
     }
 
     /// <inheritdoc cref="Run{T}(Func{T})"/>
@@ -148,26 +143,6 @@ public sealed unsafe class NetworkNamespace : IDisposable
 
     public void Dispose() => _handle.Dispose();
 
-    /// <summary>
-    /// Runs a pass of many <see cref="Run"/> calls on one thread that may enter namespaces, which is cheaper than a thread for each. A pass
-    /// within a pass stays on that thread, because starting one spins until it runs.
-    /// </summary>
-    public static void RunOnThread(Action action)
-    {
-        if (_movable)
-            action();
-        else
-            RunOnNewThread(action);
-    }
-
-    /// <inheritdoc cref="RunOnThread(Action)"/>
-    public static T RunOnThread<T>(Func<T> function)
-    {
-        T result = default!;
-        RunOnThread(() => { result = function(); });
-        return result;
-    }
-
     /// <summary>Runs an action on a fresh thread whose namespaces may be changed freely: it never returns to a pool.</summary>
     internal static void RunOnNewThread(Action action)
     {
@@ -176,7 +151,6 @@ public sealed unsafe class NetworkNamespace : IDisposable
         {
             try
             {
-                _movable = true;
                 action();
             }
             catch (Exception e)

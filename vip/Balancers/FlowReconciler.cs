@@ -27,17 +27,11 @@ public sealed class FlowReconciler(string name, TimeProvider time, Func<string, 
             _networks.Remove(id);
         var sweeps = config.Networks.SelectMany(network => Plan(config, network, written, now)).ToList();
         var (changes, errors) = (new List<VipChange>(), new List<VipError>());
-        if (sweeps.Count > 0)
+        foreach (var netns in sweeps.GroupBy(sweep => sweep.Path))
         {
-            NetworkNamespace.RunOnThread(() =>
-            {
-                foreach (var netns in sweeps.GroupBy(sweep => sweep.Path))
-                {
-                    var isDone = Run([.. netns], now, changes, errors) && !failed.Contains(netns.Key);
-                    foreach (var sweep in netns)
-                        _ = isDone ? sweep.Network.Read.Add(sweep.Id) : sweep.Network.Read.Remove(sweep.Id);
-                }
-            });
+            var isDone = Run([.. netns], now, changes, errors) && !failed.Contains(netns.Key);
+            foreach (var sweep in netns)
+                _ = isDone ? sweep.Network.Read.Add(sweep.Id) : sweep.Network.Read.Remove(sweep.Id);
         }
         foreach (var network in sweeps.Select(sweep => sweep.Network).Distinct())
             network.Rules.Settle();

@@ -27,10 +27,10 @@ public sealed class PublishedPorts(IngressHost host, HeldAddresses held, TimePro
     private readonly Dictionary<int, ClientAddressTable?> _clientAddresses = [];
 
     /// <summary>Makes the kernel publish exactly this; adopts what is there.</summary>
-    public BalancerReport Apply(VipConfig config) => NetworkNamespace.RunOnThread(() => Run(config, write: true));
+    public BalancerReport Apply(VipConfig config) => Run(config, write: true);
 
     /// <summary>What <see cref="Apply"/> would change; reads only.</summary>
-    public BalancerReport Observe(VipConfig config) => NetworkNamespace.RunOnThread(() => Run(config, write: false));
+    public BalancerReport Observe(VipConfig config) => Run(config, write: false);
 
     /// <summary>Flows from outside and from the host to each backend.</summary>
     public IReadOnlyList<RealServerStatistics> ReadStatistics(VipConfig config)

@@ -111,22 +111,17 @@ internal sealed partial class NetworkRedirects : IDisposable
 
     private void SendHeartbeats()
     {
-        if (_networks.IsEmpty)
-            return;
-        NetworkNamespace.RunOnThread(() =>
+        foreach (var (tables, _) in _networks.Values)
         {
-            foreach (var (tables, _) in _networks.Values)
+            try
             {
-                try
-                {
-                    tables.SendHeartbeat();
-                }
-                catch (Exception e) when (e is KernelException or SocketException)
-                {
-                    // The network is being removed or repaired.
-                }
+                tables.SendHeartbeat();
             }
-        });
+            catch (Exception e) when (e is KernelException or SocketException)
+            {
+                // The network is being removed or repaired.
+            }
+        }
     }
 
     private static partial class Log

@@ -53,11 +53,7 @@ internal sealed partial class HealthProber : IDisposable
     /// <summary>An endpoint of this node has just passed: whoever watches processes may want to look who listens.</summary>
     public event Action<PlannedCheck>? Passed;
 
-    public void Start()
-    {
-        // The inner thread may change namespaces; it never returns to a pool.
-        _thread.Start(() => NetworkNamespace.RunOnThread(Run));
-    }
+    public void Start() => _thread.Start(Run);
 
     /// <summary>The checks from now on. What is known of an endpoint stays known when its check changes, but not its service.</summary>
     public void Apply(IReadOnlyDictionary<string, PlannedCheck> checks)

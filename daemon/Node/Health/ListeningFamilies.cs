@@ -37,8 +37,7 @@ internal sealed class ListeningFamilies(string nodeId, TimeProvider time)
         _readings = backends.ToDictionary(backend => backend.Id, backend => _readings.GetValueOrDefault(backend.Id) ?? new Reading(now));
         var due = backends.FindAll(backend => _readings[backend.Id] is var last
             && (last.At is not { } at || time.GetElapsedTime(at) >= (IsNew(last) ? Often : Seldom)));
-        if (due.Count > 0)
-            NetworkNamespace.RunOnThread(() => due.ForEach(Update));
+        due.ForEach(Update);
         return backends.Where(backend => _readings[backend.Id].Missing is { } missing && missing != backend.MissingIpVersion)
             .ToDictionary(backend => backend.Id, backend => _readings[backend.Id].Missing!.Value);
 

@@ -26,26 +26,23 @@ internal static class PassiveSigns
             return [];
         var signs = new Dictionary<string, (int Flows, int Troubled)>();
         var policies = snapshot.Networks.Values.Where(network => network.EnforcesPolicy).ToDictionary(one => one.Id, snapshot.PartiesOf);
-        NetworkNamespace.RunOnThread(() =>
+        foreach (var container in snapshot.ContainersOn(nodeId).GroupBy(endpoint => endpoint.Netns))
         {
-            foreach (var container in snapshot.ContainersOn(nodeId).GroupBy(endpoint => endpoint.Netns))
+            try
             {
-                try
-                {
-                    using var netns = NetworkNamespace.Open(container.Key);
-                    using var conntrack = Conntrack.Open(netns);
-                    using var netlink = NetlinkSocket.Open(NetlinkProtocol.SockDiag, netns);
-                    // The reset of a denied connection is the node's, and says nothing about the backend.
-                    var flows = conntrack.List().Where(flow => !container.Any(client => policies.GetValueOrDefault(client.NetworkId)
-                        ?.Denial(client, flow.Reply.Source, flow.Reply.Protocol, flow.Reply.SourcePort) is not null));
-                    Count(targets, flows, [.. SockDiag.DumpFamilies(netlink, Tcp)], signs);
-                }
-                catch (KernelException)
-                {
-                    // It ended, or this kernel lacks what would tell: no sign is no proof either way.
-                }
+                using var netns = NetworkNamespace.Open(container.Key);
+                using var conntrack = Conntrack.Open(netns);
+                using var netlink = NetlinkSocket.Open(NetlinkProtocol.SockDiag, netns);
+                // The reset of a denied connection is the node's, and says nothing about the backend.
+                var flows = conntrack.List().Where(flow => !container.Any(client => policies.GetValueOrDefault(client.NetworkId)
+                    ?.Denial(client, flow.Reply.Source, flow.Reply.Protocol, flow.Reply.SourcePort) is not null));
+                Count(targets, flows, [.. SockDiag.DumpFamilies(netlink, Tcp)], signs);
             }
-        });
+            catch (KernelException)
+            {
+                // It ended, or this kernel lacks what would tell: no sign is no proof either way.
+            }
+        }
         return [.. signs.Select(
             entry => new PassiveSign { EndpointId = entry.Key, Flows = entry.Value.Flows, Troubled = entry.Value.Troubled })];
     }

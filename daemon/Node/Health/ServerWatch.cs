@@ -66,8 +66,7 @@ internal sealed partial class ServerWatch : IDisposable
             wanted = [.. _watches.Values.Where(watch => watch.Wanted)];
         if (wanted.Count == 0)
             return;
-        // A thread of its own: it goes from namespace to namespace.
-        await Task.Run(() => NetworkNamespace.RunOnThread(() => Scan(wanted)), cancellation);
+        await Task.Run(() => Scan(wanted), cancellation);
         // Many that begin together must not cost more than a tenth of a processor.
         await Task.Delay(_time.GetElapsedTime(begun) * 9, _time, cancellation);
     }

@@ -94,7 +94,7 @@ internal sealed partial class PolicyMonitor(string nodeId, FlowLog log, TimeProv
             _identities.TryRemove(identity);
     }
 
-    private void Collect(Applied applied, string networkId, bool sweeps) => NetworkNamespace.RunOnThread(() =>
+    private void Collect(Applied applied, string networkId, bool sweeps)
     {
         var (network, now) = (applied.Networks[networkId], time.GetUtcNow());
         var parties = applied.Snapshot.PartiesOf(applied.Snapshot.Networks[networkId]);
@@ -119,7 +119,7 @@ internal sealed partial class PolicyMonitor(string nodeId, FlowLog log, TimeProv
             // The reconciler reports a missing namespace or table, and repairs it.
             Log.NotRead(logger, network.Name, e.Reason());
         }
-    });
+    }
 
     private static void ForgetDeniedReplies(NfTables kernel, PolicyParties parties)
     {

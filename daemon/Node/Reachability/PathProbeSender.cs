@@ -21,21 +21,18 @@ internal sealed class PathProbeSender(IReadOnlyDictionary<NodePath, PathTarget> 
     public List<PathProbe> Send(List<PathProbe> probes)
     {
         var sent = new List<PathProbe>();
-        NetworkNamespace.RunOnThread(() =>
+        foreach (var inNetwork in probes.GroupBy(probe => targets[probe.Path].Netns))
         {
-            foreach (var inNetwork in probes.GroupBy(probe => targets[probe.Path].Netns))
+            try
             {
-                try
-                {
-                    using var netns = NetworkNamespace.Open(NamedNamespaces.PathOf(inNetwork.Key));
-                    netns.Run(() => sent.AddRange(inNetwork.Select(Send)));
-                }
-                catch (KernelException)
-                {
-                    // The network is being set up or removed on this node.
-                }
+                using var netns = NetworkNamespace.Open(NamedNamespaces.PathOf(inNetwork.Key));
+                netns.Run(() => sent.AddRange(inNetwork.Select(Send)));
             }
-        });
+            catch (KernelException)
+            {
+                // The network is being set up or removed on this node.
+            }
+        }
         return sent;
     }
 

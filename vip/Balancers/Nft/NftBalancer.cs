@@ -37,7 +37,7 @@ public sealed class NftBalancer : IBalancer
             ? $"scheduler {service.Scheduler} needs per-backend connection counts, which only the ipvs balancer has"
             : null;
 
-    public BalancerReport Apply(VipConfig config) => NetworkNamespace.RunOnThread(() => Run(config, observe: false));
+    public BalancerReport Apply(VipConfig config) => Run(config, observe: false);
 
     public BalancerReport Observe(VipConfig config)
     {
@@ -45,10 +45,10 @@ public sealed class NftBalancer : IBalancer
         using var observer = new NftBalancer(Name, _prefix);
         foreach (var path in _namespaces.Values)
             observer._namespaces[path.Path] = new NftNamespace(path.Path, path.IsNetwork, observer._closer, _prefix);
-        return NetworkNamespace.RunOnThread(() => observer.Run(config, observe: true));
+        return observer.Run(config, observe: true);
     }
 
-    public IReadOnlyList<RealServerStatistics> ReadStatistics(VipConfig config) => NetworkNamespace.RunOnThread(() => Count(config));
+    public IReadOnlyList<RealServerStatistics> ReadStatistics(VipConfig config) => Count(config);
 
     /// <summary>Whether a container may have had a table of this balancer since the daemon started.</summary>
     public bool MayHaveHadTable(string netnsPath) => _namespaces.GetValueOrDefault(netnsPath)?.HasHadTable != false;
