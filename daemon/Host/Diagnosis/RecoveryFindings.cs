@@ -213,7 +213,7 @@ internal sealed class RecoveryFindings(
             yield return DoctorChecks.StoreManager.Found(node.Name, $"manager {node.Name} has no working store, so it does not vote",
                 null, "see 'overlaynet status' there" + (IsStalled(node)
                     ? "; if that names no repair and its etcd ports are open, replace its store: demote it, and promote it again; " +
-                        $"first run: overlaynet node demote {node.Name}"
+                        $"changes that only it has are lost, revocations included; first run: overlaynet node demote {node.Name}"
                     : ""));
     }
 

@@ -353,6 +353,10 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         var others = Store.IsWorking ? [] : await directory.AskManagersAsync(cancel);
         if (Store.IsWorking)
             throw NewerManager.MajorityLives();
+        if (Array.Find(others, other => other.IsFromNewerAuthority && Snapshot.Managers.Any(node => node.Id == other.ShownId)) is { } newer)
+            throw Refuse.Conflict("manager-behind", "registry", null,
+                $"the manager at {newer.Address.Authority} has a newer CA, so this manager has missed changes",
+                "see 'overlaynet status' there; if it works, join it with 'overlaynet join', without 'leave'");
         NewerManager.RefuseRecovery([.. ProbedNode.ViewsOf(others)], manager.Position);
     }
 

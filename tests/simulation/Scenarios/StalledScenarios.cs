@@ -61,6 +61,20 @@ internal static class StalledScenarios
     }
 
     [Cluster(3, 0)]
+    public static async Task Recover_is_refused_beside_managers_with_a_newer_CA(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.DoAsync(s.Commands.RotateAuthorityAsync(s[1]));
+        await s.WaitAsync(60);
+        s.Faults.RollBack(s[3]);
+        await s.WaitAsync(90);
+
+        await s.RefusedAsync(s.Commands.RecoverAsync(s[3], []), "has a newer CA");
+
+        await s.RepairAsync(s[3], "join");
+    }
+
+    [Cluster(3, 0)]
     public static async Task A_manager_that_recovers_in_the_middle_of_a_CA_rotation_joins_those_that_have_finished_it(Script s)
     {
         await s.DoAsync(s.Commands.RotateAuthorityAsync(s[1]));
