@@ -210,6 +210,15 @@ public sealed class OverlayMonitor : IDisposable
             case LinkAddress gone when notification.Removed && _config?.ResolverAddresses.Contains(gone.Address) == true:
                 Raise(new HostChanged());
                 return;
+            case Route { Gateway: { } gateway, Destination.BaseAddress: var target }
+                when notification.Removed && (TransitAddresses.Range4.Contains(gateway) || TransitAddresses.Range6.Contains(gateway)):
+                // The host's routes to a network belong to its transit link.
+                foreach (var network in _config?.Networks ?? [])
+                {
+                    if (network.Subnet4?.Contains(target) == true || network.Subnet6?.Contains(target) == true)
+                        Raise(new OverlayChanged(network.Name, ResyncDepth.Links));
+                }
+                return;
             case Link { Kind: "veth" } or LinkAddress:
                 Raise(new BridgePortsChanged());
                 return;

@@ -265,7 +265,8 @@ internal sealed class ManagerPart : IAsyncDisposable
             Events = _events,
             NodeTimeout = _options.UnmanagedAfter,
             IsStoreShared = Store.IsExternal,
-            IsRolledBack = incarnation => Rollback.IsPending(incarnation) || Store.DivergedData is not null || _divergence.IsBehindHalf,
+            IsRolledBack = incarnation => Rollback.IsPending(incarnation) || Store.DivergedData is not null || _divergence.IsBehindHalf
+                || _node.Committed.Incarnation > incarnation,
             IsBeingRestored = () => Recovery.IsRestoring,
             IsSuperseded = () => Others.IsSuperseded,
             IsRunningManager = id => id == NodeId || Peers.Reports.Any(report => report.NodeId == id),

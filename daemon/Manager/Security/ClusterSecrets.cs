@@ -227,14 +227,10 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
     /// <param name="role">Null: both.</param>
     public async Task<TokenBody> RotateAsync(NodeRole? role, CancellationToken cancel = default)
     {
-        var first = store.Identity.Incarnation;
         using var authority = await AuthorityAsync(cancel);
         while (true)
         {
             var incarnation = store.Identity.Incarnation;
-            // This manager's etcd member has other data than the one that the last attempt went to.
-            if (incarnation < first)
-                throw Refuse.Outdated();
             var (tokens, revision) = await ReadTokensAsync(cancel);
             var rotated = new TokensRecord(
                 role is NodeRole.Manager ? tokens.Worker

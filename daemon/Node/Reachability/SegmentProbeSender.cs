@@ -21,15 +21,15 @@ internal sealed class SegmentProbeSender(HostView host, Dictionary<IPAddress, Ma
     public IEnumerable<SegmentProbe> ReadAnswered()
     {
         var replies = _links.SelectMany(link => link.Value.ReadReplies(), (link, reply) => (link.Key.Interface, reply.Address, reply.Mac))
-            .Where(reply => host.Links.All(own => own.Mac != reply.Mac))
             .ToLookup(reply => (reply.Interface, reply.Address), reply => reply.Mac);
         var answered = _echoSockets.Values.SelectMany(socket => socket.ReadReplies()).Where(sequence => sequence < _sent.Count)
             .Select(sequence => _sent[sequence]).Where(probe => probe.Kind == SegmentProbeKind.Echo).ToList();
         // The gateways' replies before the conflicts that they explain.
         foreach (var probe in _sent.Where(probe => probe.Kind != SegmentProbeKind.Echo).Distinct().OrderBy(probe => probe.Kind))
         {
+            // A holder with a macvlan answers from a MAC address that this host has too.
             foreach (var mac in replies[(probe.Interface, probe.Target)].Where(mac => probe.Kind == SegmentProbeKind.Neighbour
-                || gateways.All(gateway => macs.GetValueOrDefault(gateway) != mac)))
+                || (host.Links.All(own => own.Mac != mac) && gateways.All(gateway => macs.GetValueOrDefault(gateway) != mac))))
             {
                 macs[probe.Target] = mac;
                 answered.Add(probe);

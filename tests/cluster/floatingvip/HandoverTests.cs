@@ -93,6 +93,23 @@ public sealed class HandoverTests
             () => cluster.Nodes[1].TryCli("status").Output.Contains(reason, StringComparison.Ordinal), TimeSpan.FromMinutes(1));
     }
 
+    [Fact]
+    public void A_holder_that_answers_from_the_virtual_MAC_address_counts_as_answering()
+    {
+        using var cluster = Cluster.Start(2);
+        Create(cluster.Nodes[0], "192.0.2.100/24", "eth0", "--macvlan");
+        cluster.Nodes.UntilHealth("vip front", "ok", "held by node1");
+        const string drop = "add table arp t { chain in { type filter hook input priority 0; arp daddr ip 192.0.2.100 drop; }; }";
+        Commands.In(cluster.Nodes[0].Netns, "nft", drop).Succeeded();
+        Wait.Until("it is reported", IsReported, TimeSpan.FromMinutes(1));
+
+        Commands.In(cluster.Nodes[0].Netns, "nft", "delete table arp t").Succeeded();
+
+        Wait.Until("the report ends", () => !IsReported(), TimeSpan.FromMinutes(1));
+
+        bool IsReported() => cluster.Nodes[1].TryCli("status").Output.Contains("does not answer node2", StringComparison.Ordinal);
+    }
+
     private static void Create(ClusterNode manager, string address, string link, params string[] more) => manager.Cli(
         ["vip", "create", "--address", address, "--interface", link, "--vrid", "9", "--priority", "node1=200", "--priority", "node2=100",
             .. more, "front"]);

@@ -112,16 +112,6 @@ public sealed class EtcdStoreTests(OneEtcd one) : IClassFixture<OneEtcd>
     }
 
     [Fact]
-    public async Task A_commit_fails_for_good_if_etcd_has_gone_back_to_an_earlier_generation()
-    {
-        await using var store = await EtcdStore.CreateAsync(one.Etcd.Options(), new StoreIdentity("c", 2), [], "/back/");
-        Commands.Run("etcdctl", "--endpoints", one.Etcd.Url(0).ToString(), "put", "/back/identity",
-            """{"clusterId":"c","incarnation":1}""").Succeeded();
-
-        await Assert.ThrowsAsync<RegistryStoreException>(() => store.CommitAsync(Put("a", "1")).AsTask());
-    }
-
-    [Fact]
     public async Task Commits_that_come_while_one_is_under_way_go_together()
     {
         await using var store = await EtcdStore.CreateAsync(one.Etcd.Options(), new StoreIdentity("c", 1), [], "/together/");

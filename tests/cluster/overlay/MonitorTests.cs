@@ -109,11 +109,18 @@ public sealed class MonitorTests : IDisposable
     {
         var host = _underlay.Hosts[0];
         _underlay.Apply(new TestNetwork("web", 5209).With(host, _underlay.Container("a"), 11));
+        host.Config = host.Config with { Networks = [host.Config.Networks[0] with { HostAccess = true }] };
+        host.Apply();
         _monitor.Watch(host.Config);
         var (link, port) = ($"ip -n {host.Netns("web")} link set", host.Config.Networks[0].Endpoints[0].HostInterface);
 
         Assert.Equal(ResyncDepth.Links, ScopeAfter($"{link} {port} type bridge_slave learning on").DepthOf("web"));
-        foreach (var damage in new[] { $"{link} {port} down", $"{link} {port} nomaster", $"{link} br0 down && {link} br0 up" })
+        string[] damages =
+        [
+            $"{link} {port} down", $"{link} {port} nomaster", $"{link} br0 down && {link} br0 up",
+            $"ip -n {host.Name} route del 10.96.1.11", $"ip -n {host.Name} -6 route del fd00:96:1::/64 table 28534",
+        ];
+        foreach (var damage in damages)
         {
             Assert.NotEmpty(host.Overlay.ApplyChange(host.Config, host.Config, ScopeAfter(damage)).Changes);
             Assert.True(host.Apply().InSync, damage);

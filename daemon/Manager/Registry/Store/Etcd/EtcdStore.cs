@@ -208,11 +208,7 @@ public sealed partial class EtcdStore : IRegistryStore
         {
             var answer = await _client.ReadAsync(EtcdMethods.Txn, question, TxnResponse.Parser, cancel);
             ThrowIfOther(answer.Header);
-            var identity = answer.Responses[0].ResponseRange.Kvs.FirstOrDefault()?.Value;
-            // The caller would repeat the write there, where the other members may never see it.
-            if (identity is not null && IncarnationOf(identity) < Identity.Incarnation)
-                throw new RegistryStoreException("etcd has gone back to an earlier generation of the cluster state");
-            return identity != _identityValue
+            return answer.Responses[0].ResponseRange.Kvs.FirstOrDefault()?.Value != _identityValue
                 ? new CommitResult(CommitOutcome.OtherIncarnation, revision)
                 : new CommitResult(CommitOutcome.GuardFailed, revision,
                     guards.Zip(answer.Responses.Skip(1)).First(pair => !Holds(pair.First, pair.Second)).First.Key);
