@@ -163,6 +163,9 @@ internal sealed class VipExplainer(NodeContext local, FloatingVipRunner runner)
             LeaseLeftMs = left is { } lease ? Math.Max(0, lease.TotalMilliseconds) : null,
             GateLeftMs = holds && fence.Deadline > now ? (fence.Deadline - now).TotalMilliseconds : null,
             Gate = fenced.GateName,
+            // The holder knows its new lease before the snapshot shows it.
+            Incarnation = holds ? fence.Version.Incarnation : explanation.Incarnation,
+            Epoch = holds ? fence.Version.Epoch : explanation.Epoch,
         };
     }
 
