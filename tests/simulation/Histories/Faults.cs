@@ -52,7 +52,7 @@ internal sealed class Faults(World world)
         world.NoteSplit();
         // No node's copy has the tokens, so only another manager could show that a rotation was lost.
         world.Ledger.Revoked.Clear();
-        world.Ledger.Undecided.Clear();
+        world.Ledger.Decide();
         hosts.ForEach(Boot);
     }
 
@@ -60,7 +60,7 @@ internal sealed class Faults(World world)
     public void LoseStore(Host host, bool isDamaged = false)
     {
         Happen($"the store of {host.Name} is {(isDamaged ? "damaged" : "deleted")}", host.PowerOff);
-        world.Ledger.Undecided.Clear();
+        world.Ledger.Decide();
         host.Disk.IsFull = false;
         foreach (var (key, data) in host.Disk.Stores.ToList())
             host.Disk.Stores[key] = data with { IsDamaged = true };
@@ -75,7 +75,7 @@ internal sealed class Faults(World world)
     public void Destroy(Host host)
     {
         Happen($"{host.Name} gets an empty disk", host.PowerOff);
-        world.Ledger.Undecided.Clear();
+        world.Ledger.Decide();
         host.Disk.Wipe();
         Boot(host);
     }

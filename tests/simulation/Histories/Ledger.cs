@@ -41,10 +41,24 @@ internal sealed class Ledger
     /// <summary>The commands that were taken from <c>status</c>.</summary>
     public List<string> Repairs { get; } = [];
 
-    public void Wrote(string key, string name)
+    /// <summary>How often the operator has chosen, or a fault has lost data.</summary>
+    public int Decisions { get; private set; }
+
+    /// <summary>Whatever was written before may be lost from now on.</summary>
+    public void Decide()
     {
+        Decisions++;
+        Undecided.Clear();
+    }
+
+    /// <summary>Records an object when its creation is acknowledged. A decision in the meantime may have been against it.</summary>
+    public async Task WriteAsync(string name, Func<Task<string>> create)
+    {
+        var before = Decisions;
+        var key = await create();
         Writes[key] = name;
-        Undecided.Add(key);
+        if (before == Decisions)
+            Undecided.Add(key);
     }
 
     /// <summary>Takes what a command or <c>status</c> has printed.</summary>

@@ -25,15 +25,15 @@ internal sealed class Operator(World world)
     public Task<bool> CreateNetworkAsync(Host manager)
     {
         var request = new NetworkCreateRequest { Name = $"net{++_networks}", Subnet = $"10.{_networks}.0.0/24" };
-        return world.CommandAsync(manager, $"network create {request.Name}",
-            async () => Ledger.Wrote(Kinds.Network.Key((await manager.CallAsync(NetworksApi.Create, request)).Id), request.Name));
+        return world.CommandAsync(manager, $"network create {request.Name}", () => Ledger.WriteAsync(request.Name,
+            async () => Kinds.Network.Key((await manager.CallAsync(NetworksApi.Create, request)).Id)));
     }
 
     public Task<bool> CreateServiceAsync(Host manager, Network network)
     {
         var request = new ServiceCreateRequest { Name = $"service{++_services}", Network = network.Id, Ports = ["80"] };
-        return world.CommandAsync(manager, $"service create {request.Name}",
-            async () => Ledger.Wrote(Kinds.Service.Key((await manager.CallAsync(ServicesApi.Create, request)).Id), request.Name));
+        return world.CommandAsync(manager, $"service create {request.Name}", () => Ledger.WriteAsync(request.Name,
+            async () => Kinds.Service.Key((await manager.CallAsync(ServicesApi.Create, request)).Id)));
     }
 
     public Task<bool> CreateVipAsync(Host manager, Host first, Host second) =>
@@ -190,7 +190,7 @@ internal sealed class Operator(World world)
             Priorities = [.. new[] { first, second }.Distinct().Select((host, rank) => $"{host.Name}={150 - (50 * rank)}")],
         };
         return world.CommandAsync(manager, $"floating-vip create {request.Name} {string.Join(' ', request.Priorities)}",
-            async () => Ledger.Wrote(Kinds.Vip.Key((await manager.CallAsync(VipsApi.Create, request)).Id), request.Name));
+            () => Ledger.WriteAsync(request.Name, async () => Kinds.Vip.Key((await manager.CallAsync(VipsApi.Create, request)).Id)));
     }
 
     private Task<bool> CheckTokenAsync(Host manager, HashSet<string> revoked) => world.CommandAsync(manager, "token worker", async () =>
@@ -206,7 +206,7 @@ internal sealed class Operator(World world)
         world.CommandAsync(host, $"restore {request.File}", async () =>
         {
             world.NoteSplit();
-            Ledger.Undecided.Clear();
+            Ledger.Decide();
             Ledger.Read(await host.Daemon!.Manager!.Recovery.RestoreAsync(request, default));
         });
 
@@ -271,7 +271,7 @@ internal sealed class Operator(World world)
                 return;
             _isEnded = true;
             _world.Ledger.Choosing--;
-            _world.Ledger.Undecided.Clear();
+            _world.Ledger.Decide();
             var discarded = Chosen - 1 ?? _world.Lan.Clock.UtcNow.ToUnixTimeSeconds() + 1;
             _world.Ledger.ChosenUpTo = Math.Max(_world.Ledger.ChosenUpTo, discarded);
         }
