@@ -102,8 +102,8 @@ public sealed class BpfGate : IFenceGate
     /// Attaches the gate again where somebody removed it, and updates <see cref="Gap"/>. May run beside
     /// <see cref="SetDeadline"/> and <see cref="Keep"/>.
     /// </summary>
-    public void Reattach(IReadOnlyList<Link> links) =>
-        Gap = _attachments.Reconcile(links, link => _directLinks.Contains(link.Index) ? GateHook.IngressOf(link, direct: true) : null);
+    public void Reattach(IReadOnlyList<Link> links, GateFilters? filters = null) => Gap = _attachments.Reconcile(
+        links, link => _directLinks.Contains(link.Index) ? GateHook.IngressOf(link, direct: true) : null, filters);
 
     public void Remove()
     {

@@ -15,7 +15,6 @@ namespace OverlayNet.Vip.Fence;
 internal sealed class GateAttachments(string gate, string pins, IReadOnlyDictionary<GateHook, BpfProgram> entries, bool tcx) : IDisposable
 {
     private const int NoSuchDevice = 19;
-    private const string FilterPrefix = "overlaynet-vip-";
 
     // A failed attempt changes qdiscs itself, and that must not start the next attempt.
     private static readonly TimeSpan RetryAfter = TimeSpan.FromSeconds(2);
@@ -30,11 +29,12 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
 
     /// <summary>Attaches what is missing, in the calling thread's network namespace. A link that had the gate keeps it.</summary>
     /// <param name="ingressOf">The ingress hook of a link; null: nothing needs to be attached there.</param>
+    /// <param name="present">Saves reading the filters where the gate's is in its place.</param>
     /// <returns>Where the gate is not in force, and why; null: it is everywhere.</returns>
-    public string? Reconcile(IReadOnlyList<Link> links, Func<Link, GateHook?> ingressOf)
+    public string? Reconcile(IReadOnlyList<Link> links, Func<Link, GateHook?> ingressOf, GateFilters? present = null)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        var filters = new ClsactFilters(socket, FilterPrefix, gate);
+        var filters = new ClsactFilters(socket, GateFilters.Prefix, gate);
         var covered = new Dictionary<int, GateHook>();
         string? gap = null;
         foreach (var link in links)
@@ -45,7 +45,7 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
             var ingress = covered[link.Index] = wanted ?? known;
             foreach (var hook in (ReadOnlySpan<GateHook>)[ingress, ingress with { Egress = true }])
             {
-                if (Attach(link.Index, hook, filters) is { } reason)
+                if (Attach(link.Index, hook, filters, present) is { } reason)
                     gap ??= $"{link.Name}: {reason}";
             }
         }
@@ -63,7 +63,7 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
         foreach (var pin in LinkPins(pins))
             Detach($"{pins}/{pin}");
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        new ClsactFilters(socket, FilterPrefix, gate).Remove();
+        new ClsactFilters(socket, GateFilters.Prefix, gate).Remove();
     }
 
     public void Dispose()
@@ -72,7 +72,7 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
             link.Dispose();
     }
 
-    private string? Attach(int link, GateHook hook, ClsactFilters filters)
+    private string? Attach(int link, GateHook hook, ClsactFilters filters, GateFilters? present)
     {
         var key = (link, hook.Egress);
         if (_failed.TryGetValue(key, out var failed) && BootClock.Now < failed.At + RetryAfter)
@@ -82,7 +82,8 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
         {
             if (tcx && !_onClsact.Contains(key) && TryAttachTcx(link, hook))
                 return null;
-            _onClsact.Add(key);
+            if (!_onClsact.Add(key) && present?.RunsFirst(link, hook.Egress, entries[hook]) == true)
+                return null;
             return filters.Attach(link, hook.Egress, entries[hook]);
         }
         catch (KernelException e) when (e.Errno == NoSuchDevice)

@@ -88,10 +88,10 @@ public sealed class KernelGate : IFenceGate
 
     /// <summary>Restores what somebody removed or replaced. Call it after <see cref="GateDispatcher.Reattach"/>.</summary>
     /// <exception cref="KernelException">The gate is incomplete and stays so: the VIP must not be held.</exception>
-    public void Repair(IReadOnlyList<Link> links)
+    public void Repair(IReadOnlyList<Link> links, GateFilters filters)
     {
         // Outside the lock: attaching can take long, and must not delay a renewal.
-        _bpf?.Reattach(links);
+        _bpf?.Reattach(links, filters);
         lock (_lock)
         {
             if (Gap is not null)

@@ -1,12 +1,15 @@
 """What a node spends by the floating VIPs that it holds."""
 # bench/lib/measure.py has no annotations.
 # mypy: allow-untyped-calls
+import time
 from collections.abc import Iterator
 from functools import partial
 
 from measure import Node, Table, cluster, until
 
-SAMPLES = 5
+# One start is lost in the variation of the idle use, so a series is measured as a whole.
+STARTS = 20
+PAUSE = 0.3
 
 
 def tables(quick: bool) -> Iterator[Table]:
@@ -21,10 +24,16 @@ def tables(quick: bool) -> Iterator[Table]:
             until("the node holds all", lambda: held(node) == size)
             idle = node.rest(6 if quick else 20)
             table.add("at rest, % of a core", size, idle)
-            have = size + SAMPLES
-            starts = [partial(create, manager, number) for number in range(size, have)]
-            table.add("a floating VIP starts, CPU ms", size, node.cost(starts, idle, pause=1))
+            have = size + STARTS
+            series = node.cost([partial(start, manager, range(size, have))], idle, pause=1)
+            table.add("a floating VIP starts, CPU ms", size, series / STARTS)
     yield table
+
+
+def start(manager: Node, numbers: range) -> None:
+    for number in numbers:
+        create(manager, number)
+        time.sleep(PAUSE)
 
 
 def create(manager: Node, number: int) -> None:

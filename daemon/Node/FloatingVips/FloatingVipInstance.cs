@@ -337,9 +337,9 @@ internal sealed class FloatingVipInstance : IDisposable
 
     /// <summary>Restores what somebody removed of the gate.</summary>
     /// <exception cref="KernelException">The gate is incomplete: this instance must end.</exception>
-    public void RepairGate(HostView host)
+    public void RepairGate(HostView host, GateFilters filters)
     {
-        _gate?.Repair(host.Links);
+        _gate?.Repair(host.Links, filters);
         UpdateFallbackAlarm();
     }
 

@@ -23,13 +23,10 @@ namespace OverlayNet.Daemon.FloatingVips;
 internal sealed partial class FloatingVipRunner : IDisposable
 {
     private const string Name = "floating vips";
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200), RetryAfter = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RetryAfter = TimeSpan.FromSeconds(2);
 
     // Notifications make the repair of gates prompt; without any it happens this often.
     private static readonly TimeSpan RepairEvery = TimeSpan.FromSeconds(5);
-
-    // A pass looks at every set, so the more sets there are, the more changes of a series share one pass.
-    private static readonly TimeSpan PausePerSet = TimeSpan.FromMilliseconds(0.25);
     private readonly string _nodeId;
     private readonly SnapshotFollower _follower;
     private readonly RegistryLeaseStore _store;
@@ -42,6 +39,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly ConcurrentDictionary<string, (FloatingVipPlan Plan, string Reason, long At, string? Missing)> _refused = new();
     private readonly ConcurrentDictionary<string, VipStateReporter> _states = new();
     private readonly LoopThread _thread = new(Name);
+    private readonly SetSchedule _schedule;
     private readonly LoopGroup _loops;
     private readonly PromisePeers? _peers;
     private readonly FenceWatchdog? _watchdog;
@@ -73,7 +71,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _dispatcher = new GateDispatcher(ObjectNames.ShortId(nodeId));
         _staleTables = new StaleTables(ObjectNames.ShortId(nodeId));
         _filter = new AcceptFilter(ObjectNames.ShortId(nodeId));
-        _loops = new LoopGroup(time);
+        (_loops, _schedule) = (new LoopGroup(time), new SetSchedule(time));
         _store = new RegistryLeaseStore(client, nodeId, time, loggers.CreateLogger<RegistryLeaseStore>());
         _notifier = new VipNotifier(loggers.CreateLogger<VipNotifier>());
         if (watchdog is not null)
@@ -116,8 +114,6 @@ internal sealed partial class FloatingVipRunner : IDisposable
 
     private bool IsRemoved => _journal.RemovedNode == _nodeId;
 
-    private TimeSpan Pause => PausePerSet * _plans.Count;
-
     public void Start()
     {
         var cached = _follower.Current;
@@ -128,8 +124,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         Supervisor.Guard(Name, "", RemoveStaleTables);
         Supervisor.Guard(Name, "", _dispatcher.Prune);
         _notifier.Start();
-        _loops.Start(_store.Loop,
-            new Loop("vip changes", Loop.UntilWoken, _thread.Wake) { WakeOn = () => [_follower.Changed], MinPause = Pause });
+        _loops.Start(_store.Loop, new Loop("vip changes", Loop.UntilWoken, _thread.Wake) { WakeOn = () => [_follower.Changed] });
         _thread.Start(() => Run(cached));
     }
 
@@ -180,15 +175,22 @@ internal sealed partial class FloatingVipRunner : IDisposable
             or Kernel.Netlink.Route { Protocol: VrrpInterface.VirtualProtocol } or RoutingRule
             })
             return;
-        if (change.Subject is Kernel.Netlink.Route { Protocol: not VrrpInterface.VirtualProtocol })
-            _thread.Wake();
-        else
+        if (change.Subject is not Kernel.Netlink.Route { Protocol: not VrrpInterface.VirtualProtocol } route)
             HostChanged();
+        // Tracks follow only this table. Every floating address brings a route in the local one.
+        else if (route.Table == Kernel.Netlink.Route.MainTable)
+            StartRound();
     }
 
     private void HostChanged()
     {
         Volatile.Write(ref _hostChanged, true);
+        StartRound();
+    }
+
+    private void StartRound()
+    {
+        _schedule.MarkAll();
         _thread.Wake();
     }
 
@@ -197,22 +199,26 @@ internal sealed partial class FloatingVipRunner : IDisposable
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         // With the settings that the kernel has. What has changed since is then an ordinary update.
         if (_inherited.Plain.Count > 0)
-            Supervisor.Guard(Name, "", () => Pass(socket, cached));
+            Supervisor.Guard(Name, "", () => Pass(socket, cached, news: null));
         if (_inherited.ForgetPlain().Any(plan => Instance(plan.Set) is null))
             Supervisor.Guard(Name, "", () => _footprint.RemoveAllBut([.. Instances.Select(instance => instance.Plan)], socket));
         while (!_thread.IsStopping)
         {
+            var news = _schedule.Take();
             // What is tracked must be looked at again whatever went wrong with one look.
-            Supervisor.Guard(Name, "", () => Pass(socket, _follower.Current));
+            Supervisor.Guard(Name, "", () => Pass(socket, _follower.Current, news));
+            if (news is null)
+                _schedule.EndRound(_plans.Count);
             // A node of a cluster without floating VIPs is woken by what changes that.
-            _thread.Wait(Idle(_follower.Current) ? Timeout.InfiniteTimeSpan : Pause > Look ? Pause : Look);
+            _thread.Wait(Idle(_follower.Current) ? Timeout.InfiniteTimeSpan : _schedule.UntilRound);
         }
     }
 
     private bool Idle(Snapshot snapshot) =>
         !_follower.Synced || (snapshot.Vips.IsEmpty && Count == 0 && _journal.Entries.Count == 0);
 
-    private void Pass(NetlinkSocket socket, Snapshot snapshot)
+    /// <param name="news">See <see cref="SetSchedule.Take"/>.</param>
+    private void Pass(NetlinkSocket socket, Snapshot snapshot, HashSet<string>? news)
     {
         if (snapshot.Incarnation != _incarnation.Number)
             _incarnation = new SeenIncarnation(snapshot.Incarnation, BootClock.Now);
@@ -235,20 +241,21 @@ internal sealed partial class FloatingVipRunner : IDisposable
         var host = HostView.Read(socket);
         if (repair)
         {
-            RepairGates(host, snapshot);
+            RepairGates(host, snapshot, socket);
             Supervisor.Guard(Name, "", () => _footprint.ApplySysctls(socket));
         }
-        var isNew = !ReferenceEquals(snapshot, _planned);
+        var (isNew, before) = (!ReferenceEquals(snapshot, _planned), _plans);
         if (isNew)
             (_plans, _planned) = (IsRemoved ? [] : FloatingVipPlanner.Plan(snapshot, _nodeId, _planned, _plans), null);
         Supervisor.Guard(Name, "", () => ApplyFilter(host));
         if (isNew)
         {
+            news?.UnionWith(_plans.Except<FloatingVipPlan>(before, ReferenceEqualityComparer.Instance).Select(plan => plan.Set));
             _journal.Batch(() => SeeEpochs(snapshot));
             End(_plans, socket);
             _planned = snapshot;
         }
-        foreach (var plan in _plans)
+        foreach (var plan in _plans.Where(plan => news is null || news.Contains(plan.Set)))
             Supervisor.Guard(Name, plan.Set, () => Keep(plan, snapshot, host, socket));
         ReportSources(_plans, [.. _plans.SelectMany(plan => AdvertisementSources.Own(plan, Instance(plan.Set), host))], snapshot);
     }
@@ -292,14 +299,15 @@ internal sealed partial class FloatingVipRunner : IDisposable
             Log.StaleTable(_logger, table);
     }
 
-    private void RepairGates(HostView host, Snapshot snapshot)
+    private void RepairGates(HostView host, Snapshot snapshot, NetlinkSocket socket)
     {
         Supervisor.Guard(Name, "", () => _dispatcher.Reattach(host.Links, host.Addresses));
+        var filters = new GateFilters(socket);
         foreach (var (set, instance) in _instances)
         {
             try
             {
-                instance.RepairGate(host);
+                instance.RepairGate(host, filters);
             }
             catch (Exception e) when (e is KernelException or IOException)
             {
@@ -454,6 +462,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     {
         var revision = _follower.Current.Revision;
         Changed?.Invoke();
+        _schedule.Mark(instance.Plan.Set);
         _thread.Wake();
         var level = action is "alarm" or TakeoverPrograms.Failed ? LogLevel.Warning : LogLevel.Information;
         foreach (var vip in instance.Plan.Vips)

@@ -84,7 +84,7 @@ public sealed class FencedHost : IDisposable
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         var links = new RouteLinks(socket).Dump();
         _dispatcher!.Reattach(links, new RouteAddresses(socket).Dump());
-        gate.Repair(links);
+        gate.Repair(links, new GateFilters(socket));
     });
 
     /// <summary>Those of <see cref="AllClients"/> that the VIP answers.</summary>
