@@ -141,6 +141,27 @@ internal static class RestoreScenarios
     }
 
     [Cluster(3, 0)]
+    public static async Task A_majority_that_has_only_rotated_a_token_keeps_its_store_too(Script s)
+    {
+        // The stores are opened with the configuration that they will have at the end.
+        s.Hosts.ForEach(s.Faults.Reboot);
+        await s.ConvergeAsync();
+        s.Faults.ClosePorts(s[3], ApiPort, EtcdClientPort, EtcdPeerPort);
+        await s.WaitAsync(10);
+        await s.DoAsync(s.Commands.RotateTokenAsync(s[1]));
+        var token = await s.WorkerTokenAsync(s[1]);
+        await s.DoAsync(s.Commands.RecoverAsync(s[3], ["node1", "node2"]));
+
+        s.Faults.Heal();
+
+        await s.UntilStatusAsync(s[1], "its data has changes that the other managers lack");
+        await s.UntilStatusAsync(s[2], "its data has changes that the other managers lack");
+        await s.ChooseAsync(s[3], take: s[1]);
+        await s.ConvergeAsync();
+        s.Expect(await s.WorkerTokenAsync(s[3]) == token);
+    }
+
+    [Cluster(3, 0)]
     public static async Task A_manager_that_loses_the_store_of_its_own_recovery_returns_to_the_majority(Script s)
     {
         s.Faults.ClosePorts(s[3], ApiPort, EtcdClientPort, EtcdPeerPort);
