@@ -145,7 +145,7 @@ internal static class RestoreScenarios
     {
         // The stores are opened with the configuration that they will have at the end.
         s.Hosts.ForEach(s.Faults.Reboot);
-        await s.ConvergeAsync();
+        await s.WaitAsync(20);
         s.Faults.ClosePorts(s[3], ApiPort, EtcdClientPort, EtcdPeerPort);
         await s.WaitAsync(10);
         await s.DoAsync(s.Commands.RotateTokenAsync(s[1]));
