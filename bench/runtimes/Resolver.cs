@@ -55,8 +55,12 @@ internal sealed class Resolver : IDisposable
         try
         {
             _socket.SendTo(query.ToArray(), Server);
-            var length = _socket.Receive(answer);
-            return length >= 12 && answer[0] == query[0] && answer[1] == query[1] ? (answer[6] << 8) | answer[7] : -1;
+            while (true)
+            {
+                // Any other is the late answer to an earlier query.
+                if (_socket.Receive(answer) >= 12 && answer[0] == query[0] && answer[1] == query[1])
+                    return (answer[6] << 8) | answer[7];
+            }
         }
         catch (SocketException)
         {
