@@ -12,8 +12,10 @@ using var cluster = new DockerCluster();
 var (one, two) = (cluster.Hosts[0], cluster.Hosts[1]);
 var manager = cluster.Manager;
 
-// Docker sets up its resolver in each container of a user-defined network, but not on its default bridge.
 cluster.CreateNetwork("bench-net");
+one.Run("run", "-d", "--name", "asker", "--network", "bench-net", Images.Busybox, "sleep", "1d");
+
+// Docker sets up its resolver in each container of a user-defined network, but not on its default bridge.
 one.Run("network", "create", "user-bridge");
 string[] networks = ["bridge", "user-bridge", "bench-net"];
 for (var run = 0; run < runs; run++)
@@ -32,7 +34,6 @@ for (var run = 0; run < runs; run++)
 one.Run("swarm", "init", "--advertise-addr", one.Node.Address, "--data-path-port", "7789");
 one.Run("network", "create", "-d", "overlay", "--attachable", "swarm-net");
 one.Run("run", "-d", "--name", "swarm-asker", "--network", "swarm-net", "--dns", EmptyUpstream.Address, Images.Busybox, "sleep", "1d");
-one.Run("run", "-d", "--name", "asker", "--network", "bench-net", Images.Busybox, "sleep", "1d");
 using var upstream = new EmptyUpstream(one, "swarm-asker");
 using var swarm = new Resolver(one, "swarm-asker");
 using var ours = new Resolver(one, "asker");
