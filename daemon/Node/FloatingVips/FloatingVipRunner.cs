@@ -48,9 +48,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly VipFootprint _footprint;
     private readonly VipServices _services;
     private readonly GateDispatcher _dispatcher;
-    private NetlinkMonitor? _monitor;
-    private ChangeListener[] _listeners = [];
-    private bool _hostChanged;
+    private VipHostMonitor? _monitor;
     private long _repairedAt;
     private Snapshot? _planned;
     private SeenIncarnation _incarnation;
@@ -118,9 +116,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     {
         var cached = _follower.Current;
         _inherited = _footprint.RemoveStale(IsRemoved ? [] : FloatingVipPlanner.Plan(cached, _nodeId));
-        _monitor = new NetlinkMonitor(null, RouteGroups.Links | RouteGroups.Routes | RouteGroups.Addresses | RouteGroups.Rules,
-            Notice, HostChanged);
-        _listeners = [ChangeListener.OfNfTables(HostChanged), ChangeListener.OfTrafficControl(HostChanged)];
+        _monitor = new VipHostMonitor(StartRound);
         Supervisor.Guard(Name, "", RemoveStaleTables);
         Supervisor.Guard(Name, "", _dispatcher.Prune);
         _notifier.Start();
@@ -140,8 +136,6 @@ internal sealed partial class FloatingVipRunner : IDisposable
             return;
         _thread.Stop();
         _monitor?.Dispose();
-        foreach (var listener in _listeners)
-            listener.Dispose();
         // Together: each waits for its own release.
         Parallel.ForEach(_instances.Values, instance => instance.End(keepLeases));
         foreach (var states in _states.Values)
@@ -164,28 +158,6 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _dispatcher.Dispose();
         using var staleTables = new StaleTables(ObjectNames.ShortId(_nodeId));
         Supervisor.Guard(Name, "", () => staleTables.Remove(gatesInUse: []));
-    }
-
-    // A VIP's own address is written again with every renewal of its lease: that is no news, and neither is its route.
-    private void Notice(RouteNotification change)
-    {
-        if (change is
-            {
-                Removed: false, Subject: LinkAddress { Protocol: VrrpInterface.VirtualProtocol }
-            or Kernel.Netlink.Route { Protocol: VrrpInterface.VirtualProtocol } or RoutingRule
-            })
-            return;
-        if (change.Subject is not Kernel.Netlink.Route { Protocol: not VrrpInterface.VirtualProtocol } route)
-            HostChanged();
-        // Tracks follow only this table. Every floating address brings a route in the local one.
-        else if (route.Table == Kernel.Netlink.Route.MainTable)
-            StartRound();
-    }
-
-    private void HostChanged()
-    {
-        Volatile.Write(ref _hostChanged, true);
-        StartRound();
     }
 
     private void StartRound()
@@ -222,7 +194,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     {
         if (snapshot.Incarnation != _incarnation.Number)
             _incarnation = new SeenIncarnation(snapshot.Incarnation, BootClock.Now);
-        var repair = Interlocked.Exchange(ref _hostChanged, false) || _time.GetElapsedTime(_repairedAt) >= RepairEvery;
+        var repair = _monitor!.TakeRepair() || _time.GetElapsedTime(_repairedAt) >= RepairEvery;
         if (repair)
         {
             _repairedAt = _time.GetTimestamp();
