@@ -65,12 +65,15 @@ internal static class StoreMachine
             return Join(state);
         var facts = state.Facts;
         var isOutvoted = facts.Generation > 0 && (standing == Standing.Member || facts is { OthersServe: true, OthersCanJudge: true });
+        // Every member fails without a majority, and the one that returns may depend on this member.
+        if (!isOutvoted)
+            return Continue(state with { FailingSince = null });
         // Once it runs, etcd may overwrite data that the majority has lost, or mix it with theirs.
         var isUnchecked = facts is { IsOpen: false, IsRunning: false, OthersCanJudge: true } && !state.IsIntact
             && facts.Now - state.InspectedAt < VerdictTimeout;
         // A member whose log contradicts the majority's can hang, but so does one behind a closed port.
         var hangs = facts.Now - state.FailingSince > HangTimeout && (facts.OthersCanJudge || facts is { IsOpen: false, IsRunning: true });
-        return isOutvoted && (isUnchecked || hangs)
+        return isUnchecked || hangs
             ? (state with { Phase = StorePhase.Joining, FailingSince = null }, StoreAction.JoinIfContradicted)
             : Continue(state);
     }

@@ -91,7 +91,7 @@ internal sealed record StoreState
     /// <summary>Since etcd last ran for a while.</summary>
     public int Crashes { get; init; }
 
-    /// <summary>Since when the member has neither served nor been judged by the others; null: it has just now.</summary>
+    /// <summary>Since when the member has failed beside a majority, without being judged by it; null: it has not.</summary>
     public TimeSpan? FailingSince { get; init; }
     public TimeSpan? RunningSince { get; init; }
 

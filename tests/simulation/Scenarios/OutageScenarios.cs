@@ -36,6 +36,25 @@ internal static class OutageScenarios
         s.Expect(!WasRebuilt(s[3]));
     }
 
+    [Cluster(2, 0)]
+    public static async Task The_end_of_a_long_outage_stops_no_member(Script s)
+    {
+        // The majority has to return while a manager is asking for it, so the outages differ in length.
+        for (var seconds = 40; seconds < 50; seconds++)
+        {
+            s.Faults.ClosePorts(s[1], EtcdPeerPort, EtcdClientPort);
+            await s.WaitAsync(seconds);
+
+            s.Faults.Heal();
+
+            for (var i = 0; i < 10; i++)
+            {
+                await s.WaitAsync(1);
+                s.Expect(s.Hosts.TrueForAll(host => host.Daemon!.Manager!.Store.Process.IsRunning));
+            }
+        }
+    }
+
     [Cluster(3, 0)]
     public static async Task A_full_disk_starts_no_rebuild(Script s)
     {

@@ -63,6 +63,23 @@ public sealed class StoreMachineTests
     }
 
     [Fact]
+    public void Time_without_a_majority_does_not_count_as_hanging()
+    {
+        StoreAction Round(int seconds, Standing standing)
+        {
+            Step(new StoreInput.Failed());
+            Check(Member with { IsOpen = true, OthersCanJudge = true, Now = TimeSpan.FromSeconds(seconds) });
+            return Step(new StoreInput.Asked(standing));
+        }
+
+        Round(0, Standing.Unknown);
+        Round(60, Standing.Unknown);
+
+        Assert.Equal(StoreAction.Maintain, Round(61, Standing.Member));
+        Assert.Equal(StoreAction.JoinIfContradicted, Round(92, Standing.Member));
+    }
+
+    [Fact]
     public void Missing_data_is_replaced_only_when_the_others_have_a_majority()
     {
         Assert.Equal(StoreAction.AskOthers, Check(Member with { IsRunning = false, IsDataMissing = true }));
