@@ -49,7 +49,7 @@ internal sealed class ClsactHook(BpfMap slot, uint filterProgramId) : IDeviceHoo
             using var jump = BpfProgram.Load(BpfProgramType.SchedulerClassifier, "on.dns.jump", JumpTo(slot), BpfAttachType.TcxIngress);
             using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
             // It need not run first: the daemon answers what another filter lets past it.
-            _ = new ClsactFilters(socket, "overlaynet-dns-", "answers").Attach(interfaceIndex, egress: false, jump);
+            _ = new ClsactFilters(socket, "overlaynet-dns-").Attach("answers", interfaceIndex, egress: false, jump);
             return new ClsactHook(slot, jump.Id);
         }
         catch

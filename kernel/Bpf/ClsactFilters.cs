@@ -3,11 +3,11 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Kernel.Bpf;
 
 /// <summary>
-/// The BPF tc filters of one owner, for kernels without TCX. Filters and qdiscs are shared with other owners and other programs, so
-/// everything is read from the kernel: an instance serves one comparison.
+/// The BPF tc filters of the owners of one kind, for hooks without room in TCX. Filters and qdiscs are shared with other programs, so
+/// everything is read from the kernel: an instance serves one repair, and lists a hook again only after it has changed that.
 /// </summary>
-/// <param name="prefix">Starts the filter names of all owners of one kind, whose order among themselves does not matter.</param>
-public sealed class ClsactFilters(NetlinkSocket socket, string prefix, string owner)
+/// <param name="prefix">Starts the owners' filter names. Their order among themselves does not matter.</param>
+public sealed class ClsactFilters(NetlinkSocket socket, string prefix)
 {
     // Ends the name of every filter on a qdisc that one of the owners added, so that the last one knows to delete the qdisc.
     private const string OnOurQdisc = "+qdisc";
@@ -17,6 +17,7 @@ public sealed class ClsactFilters(NetlinkSocket socket, string prefix, string ow
     private const int InvalidArgument = 22;
     private readonly RouteTrafficControl _tc = new(socket);
     private readonly HashSet<int> _added = [];
+    private readonly Dictionary<(int Link, bool Egress), List<TcFilter>> _listed = [];
     private Dictionary<int, string>? _qdiscs;
 
     private Dictionary<int, string> Qdiscs => _qdiscs ??= _tc.IngressQdiscs();
@@ -24,7 +25,7 @@ public sealed class ClsactFilters(NetlinkSocket socket, string prefix, string ow
     /// <summary>Makes the program run at a hook before all filters of other programs, which may accept or redirect a packet.</summary>
     /// <returns>Why that is not possible; null: done.</returns>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
-    public string? Attach(int link, bool egress, BpfProgram program)
+    public string? Attach(string owner, int link, bool egress, BpfProgram program)
     {
         if (!Qdiscs.TryGetValue(link, out var kind))
         {
@@ -37,7 +38,7 @@ public sealed class ClsactFilters(NetlinkSocket socket, string prefix, string ow
             return "the interface has an ingress qdisc, which has no egress hook; replace it with a clsact qdisc";
         try
         {
-            return PutFirst(link, egress, program);
+            return PutFirst(prefix + owner, link, egress, program);
         }
         catch (NetlinkException) when (_added.Contains(link) && IsEmpty(link))
         {
@@ -49,31 +50,36 @@ public sealed class ClsactFilters(NetlinkSocket socket, string prefix, string ow
 
     /// <summary>Deletes the owner's filters on every link, and each qdisc that an owner added and nobody uses any more.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
-    public void Remove()
+    public void Remove(string owner)
     {
+        _listed.Clear();
+        var name = prefix + owner;
         foreach (var link in Qdiscs.Keys)
         {
-            var mine = FiltersOf(link).Where(IsMine).ToList();
+            var mine = FiltersOf(link).FindAll(filter => IsNamed(filter, name));
             mine.ForEach(_tc.DeleteBpf);
             if (mine.Any(IsOnOurQdisc) && IsEmpty(link))
                 _tc.DeleteClsact(link);
         }
     }
 
-    private string? PutFirst(int link, bool egress, BpfProgram program)
+    private string? PutFirst(string name, int link, bool egress, BpfProgram program)
     {
-        var all = _tc.Filters(link, egress);
-        var filters = all.Where(filter => filter.Handle != 0).ToList();
+        var hook = (link, egress);
+        var all = _listed.GetValueOrDefault(hook) ?? (_listed[hook] = _tc.Filters(link, egress));
+        var filters = all.FindAll(filter => filter.Handle != 0);
+        var mine = filters.FindAll(filter => IsNamed(filter, name));
         var programId = program.Id;
         string? problem = null;
-        var current = filters.Find(filter => IsMine(filter) && filter.ProgramId == programId);
+        var current = mine.Find(filter => filter.ProgramId == programId);
         if (current is null || !filters.TakeWhile(HasPrefix).Contains(current))
         {
+            _listed.Remove(hook);
             var ours = _added.Contains(link) || FiltersOf(link).Any(IsOnOurQdisc);
             var handle = FirstHandle;
             while (filters.Any(filter => filter.Handle == handle))
                 handle++;
-            var added = new TcFilter(link, egress, 1, handle, $"{prefix}{owner}{(ours ? OnOurQdisc : "")}");
+            var added = new TcFilter(link, egress, 1, handle, ours ? name + OnOurQdisc : name);
             try
             {
                 _tc.AddBpf(added, program.Fd);
@@ -89,8 +95,11 @@ public sealed class ClsactFilters(NetlinkSocket socket, string prefix, string ow
             }
         }
         // Only now, so that the hook is never without the program.
-        foreach (var replaced in filters.Where(filter => IsMine(filter) && filter != current))
+        foreach (var replaced in mine.Where(filter => filter != current))
+        {
+            _listed.Remove(hook);
             _tc.DeleteBpf(replaced);
+        }
         return problem;
     }
 
@@ -105,7 +114,8 @@ public sealed class ClsactFilters(NetlinkSocket socket, string prefix, string ow
 
     private bool IsEmpty(int link) => FiltersOf(link).All(filter => filter.Handle == 0);
 
-    private bool IsMine(TcFilter filter) => filter.Name == $"{prefix}{owner}" || filter.Name == $"{prefix}{owner}{OnOurQdisc}";
+    private static bool IsNamed(TcFilter filter, string name) =>
+        filter.Name?.StartsWith(name, StringComparison.Ordinal) == true && filter.Name.AsSpan(name.Length) is "" or OnOurQdisc;
 
     private bool HasPrefix(TcFilter filter) => filter.Name?.StartsWith(prefix, StringComparison.Ordinal) == true;
 

@@ -102,7 +102,7 @@ public sealed class BpfGate : IFenceGate
     /// Attaches the gate again where somebody removed it, and updates <see cref="Gap"/>. May run beside
     /// <see cref="SetDeadline"/> and <see cref="Keep"/>.
     /// </summary>
-    public void Reattach(IReadOnlyList<Link> links, GateFilters? filters = null) => Gap = _attachments.Reconcile(
+    public void Reattach(IReadOnlyList<Link> links, ClsactFilters? filters = null) => Gap = _attachments.Reconcile(
         links, link => _directLinks.Contains(link.Index) ? GateHook.IngressOf(link, direct: true) : null, filters);
 
     public void Remove()

@@ -29,12 +29,12 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
 
     /// <summary>Attaches what is missing, in the calling thread's network namespace. A link that had the gate keeps it.</summary>
     /// <param name="ingressOf">The ingress hook of a link; null: nothing needs to be attached there.</param>
-    /// <param name="present">Saves reading the filters where the gate's is in its place.</param>
+    /// <param name="shared">From <see cref="KernelGate.Filters"/>; null: the filters are read for this gate alone.</param>
     /// <returns>Where the gate is not in force, and why; null: it is everywhere.</returns>
-    public string? Reconcile(IReadOnlyList<Link> links, Func<Link, GateHook?> ingressOf, GateFilters? present = null)
+    public string? Reconcile(IReadOnlyList<Link> links, Func<Link, GateHook?> ingressOf, ClsactFilters? shared = null)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        var filters = new ClsactFilters(socket, GateFilters.Prefix, gate);
+        var filters = shared ?? KernelGate.Filters(socket);
         var covered = new Dictionary<int, GateHook>();
         string? gap = null;
         foreach (var link in links)
@@ -45,7 +45,7 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
             var ingress = covered[link.Index] = wanted ?? known;
             foreach (var hook in (ReadOnlySpan<GateHook>)[ingress, ingress with { Egress = true }])
             {
-                if (Attach(link.Index, hook, filters, present) is { } reason)
+                if (Attach(link.Index, hook, filters) is { } reason)
                     gap ??= $"{link.Name}: {reason}";
             }
         }
@@ -63,7 +63,7 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
         foreach (var pin in LinkPins(pins))
             Detach($"{pins}/{pin}");
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        new ClsactFilters(socket, GateFilters.Prefix, gate).Remove();
+        KernelGate.Filters(socket).Remove(gate);
     }
 
     public void Dispose()
@@ -72,7 +72,7 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
             link.Dispose();
     }
 
-    private string? Attach(int link, GateHook hook, ClsactFilters filters, GateFilters? present)
+    private string? Attach(int link, GateHook hook, ClsactFilters filters)
     {
         var key = (link, hook.Egress);
         if (_failed.TryGetValue(key, out var failed) && BootClock.Now < failed.At + RetryAfter)
@@ -82,9 +82,8 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
         {
             if (tcx && !_onClsact.Contains(key) && TryAttachTcx(link, hook))
                 return null;
-            if (!_onClsact.Add(key) && present?.RunsFirst(link, hook.Egress, entries[hook]) == true)
-                return null;
-            return filters.Attach(link, hook.Egress, entries[hook]);
+            _onClsact.Add(key);
+            return filters.Attach(gate, link, hook.Egress, entries[hook]);
         }
         catch (KernelException e) when (e.Errno == NoSuchDevice)
         {

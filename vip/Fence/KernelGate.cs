@@ -86,9 +86,15 @@ public sealed class KernelGate : IFenceGate
         }
     }
 
+    /// <summary>
+    /// The gates' tc filters, for one <see cref="Repair"/> of all gates. A hook takes 64 TCX programs and the other gates are filters, so
+    /// listing them for each gate would take quadratic time.
+    /// </summary>
+    public static ClsactFilters Filters(NetlinkSocket socket) => new(socket, "overlaynet-vip-");
+
     /// <summary>Restores what somebody removed or replaced. Call it after <see cref="GateDispatcher.Reattach"/>.</summary>
     /// <exception cref="KernelException">The gate is incomplete and stays so: the VIP must not be held.</exception>
-    public void Repair(IReadOnlyList<Link> links, GateFilters filters)
+    public void Repair(IReadOnlyList<Link> links, ClsactFilters filters)
     {
         // Outside the lock: attaching can take long, and must not delay a renewal.
         _bpf?.Reattach(links, filters);

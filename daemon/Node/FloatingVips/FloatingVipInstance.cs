@@ -5,6 +5,7 @@ using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Telemetry;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Bpf;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Vrrp;
@@ -337,7 +338,7 @@ internal sealed class FloatingVipInstance : IDisposable
 
     /// <summary>Restores what somebody removed of the gate.</summary>
     /// <exception cref="KernelException">The gate is incomplete: this instance must end.</exception>
-    public void RepairGate(HostView host, GateFilters filters)
+    public void RepairGate(HostView host, ClsactFilters filters)
     {
         _gate?.Repair(host.Links, filters);
         UpdateFallbackAlarm();

@@ -274,7 +274,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private void RepairGates(HostView host, Snapshot snapshot, NetlinkSocket socket)
     {
         Supervisor.Guard(Name, "", () => _dispatcher.Reattach(host.Links, host.Addresses));
-        var filters = new GateFilters(socket);
+        var filters = KernelGate.Filters(socket);
         foreach (var (set, instance) in _instances)
         {
             try

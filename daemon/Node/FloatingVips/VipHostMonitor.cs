@@ -16,9 +16,10 @@ internal sealed class VipHostMonitor : IDisposable
         _changed = changed;
         _listeners =
         [
-            new NetlinkMonitor(null, RouteGroups.Links | RouteGroups.Routes | RouteGroups.Addresses | RouteGroups.Rules, Notice, Repair),
-            ChangeListener.OfNfTables(Repair),
-            ChangeListener.OfTrafficControl(Repair),
+            new NetlinkMonitor(
+                null, RouteGroups.Links | RouteGroups.Routes | RouteGroups.Addresses | RouteGroups.Rules, Notice, RequestRepair),
+            ChangeListener.OfNfTables(RequestRepair),
+            ChangeListener.OfTrafficControl(RequestRepair),
         ];
     }
 
@@ -37,13 +38,13 @@ internal sealed class VipHostMonitor : IDisposable
             })
             return;
         if (change.Subject is not Kernel.Netlink.Route { Protocol: not VrrpInterface.VirtualProtocol } route)
-            Repair();
+            RequestRepair();
         // Tracks follow only this table. Every floating address brings a route in the local one.
         else if (route.Table == Kernel.Netlink.Route.MainTable)
             _changed();
     }
 
-    private void Repair()
+    private void RequestRepair()
     {
         Volatile.Write(ref _needsRepair, true);
         _changed();

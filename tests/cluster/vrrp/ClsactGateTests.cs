@@ -29,6 +29,24 @@ public sealed class ClsactGateTests : IDisposable
         Assert.Empty(_world.Answered());
     }
 
+    [Fact]
+    public void One_repair_restores_several_gates_and_the_next_changes_nothing()
+    {
+        using var first = _world.Gate(tcx: false);
+        using var second = _world.AnotherGate(_world.Config with { Name = $"{_world.Config.Name}b" });
+        Tc("qdisc del dev eth0 clsact");
+
+        _world.Repair(first, second);
+        var repaired = Tc("filter show dev eth0 egress");
+        _world.Repair(first, second);
+
+        Assert.Equal((null, null), (first.Fallback, second.Fallback));
+        // The gates and the dispatcher, once each.
+        Assert.Equal(3, repaired.Split("overlaynet-vip-").Length - 1);
+        Assert.Equal(repaired, Tc("filter show dev eth0 egress"));
+        _world.Inside(second.Remove);
+    }
+
     /// <summary>Cilium attaches at priority 1 with handle 1, and its verdict ends the hook.</summary>
     [Theory]
     [InlineData(true)]

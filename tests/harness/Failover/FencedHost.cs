@@ -79,12 +79,14 @@ public sealed class FencedHost : IDisposable
     }
 
     /// <summary>What the daemon does when the host has changed.</summary>
-    public void Repair(KernelGate gate) => Inside(() =>
+    public void Repair(params KernelGate[] gates) => Inside(() =>
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         var links = new RouteLinks(socket).Dump();
         _dispatcher!.Reattach(links, new RouteAddresses(socket).Dump());
-        gate.Repair(links, new GateFilters(socket));
+        var filters = KernelGate.Filters(socket);
+        foreach (var gate in gates)
+            gate.Repair(links, filters);
     });
 
     /// <summary>Those of <see cref="AllClients"/> that the VIP answers.</summary>
