@@ -16,7 +16,7 @@ internal sealed class EmptyUpstream : IDisposable
 
     public EmptyUpstream(DockerHost host, string container)
     {
-        using var netns = NetworkNamespace.Open((string)host.Inspect(container)["NetworkSettings"]!["SandboxKey"]!);
+        using var netns = NetworkNamespace.Open(host.Sandbox(container));
         _socket = netns.Run(() => new UdpClient(new IPEndPoint(IPAddress.Parse(Address), 53)));
         _ = AnswerAsync();
     }

@@ -17,7 +17,7 @@ internal sealed class Resolver : IDisposable
 
     public Resolver(DockerHost host, string container)
     {
-        _netns = NetworkNamespace.Open((string)host.Inspect(container)["NetworkSettings"]!["SandboxKey"]!);
+        _netns = NetworkNamespace.Open(host.Sandbox(container));
         _socket = _netns.Run(() => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
         _socket.ReceiveTimeout = 200;
     }

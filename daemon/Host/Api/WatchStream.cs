@@ -18,14 +18,16 @@ internal static class WatchStream
     public static async Task AnswerAsync(ApiCall call)
     {
         var (from, context) = (call.Number("from"), call.Context);
-        await RefuseDivergedAsync(call);
+        var copy = AgentGeneration.CopyOf(context.Request);
+        if (copy is not null)
+            await RefuseDivergedAsync(call, copy);
         var incarnation = call.Number("incarnation") ?? call.Current.Incarnation;
         // An open watch must not hold up the daemon's stop.
         using var ends = call.BeginStream();
         // An agent's copy without a history came through an earlier release, which drops the kinds of objects that it does not know.
         var isPartial = from < 0 || (context.Request.Headers.ContainsKey(Protocol.ManagersHeader)
             && string.IsNullOrEmpty(context.Request.Headers[Protocol.HistoryHeader]));
-        var have = from < 0 ? AgentGeneration.CopyOf(context.Request)?.Position.Revision : from;
+        var have = from < 0 ? copy?.Position.Revision : from;
         IAsyncEnumerable<ReadOnlyMemory<byte>> Lines(PendingKeepalive? keepalive) => call.Registry.Replica.Feed.ReadAsync(
             have < 0 ? null : have, incarnation, call.Services.Time, ends.Token, isPartial, keepalive, LastRevision);
         // A removed node learns of its removal, and of nothing after it. A demoted one opens its watch again, as a worker.
@@ -77,9 +79,9 @@ internal static class WatchStream
         return answer with { Stale = call.Registry.IsStale ? true : null, SummaryBehind = call.Registry.SummaryLag.IsTooLong };
     }
 
-    private static Task RefuseDivergedAsync(ApiCall call) =>
+    private static Task RefuseDivergedAsync(ApiCall call, RegistryCopy copy) =>
         call.Current.Nodes.GetValueOrDefault(call.Caller.NodeId ?? "") is { } node && call.Manager.Part is { } manager
-        && call.Context.Request.Headers.Upgrade == Protocol.WatchWithHeartbeats && AgentGeneration.CopyOf(call.Context.Request) is { } copy
+        && call.Context.Request.Headers.Upgrade == Protocol.WatchWithHeartbeats
             ? manager.Admission.AdmitAsync(call.Registry, node, copy, call.Aborted)
             : Task.CompletedTask;
 

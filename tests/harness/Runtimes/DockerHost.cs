@@ -126,6 +126,9 @@ public sealed class DockerHost : IDisposable
 
     public JsonNode Inspect(string container) => JsonNode.Parse(Run("inspect", container).Output)![0]!;
 
+    /// <summary>The path of a container's network namespace.</summary>
+    public string Sandbox(string container) => (string)Inspect(container)["NetworkSettings"]!["SandboxKey"]!;
+
     /// <summary>A container's address on a network.</summary>
     public string Address(string container, string network) =>
         (string)Inspect(container)["NetworkSettings"]!["Networks"]![network]!["IPAddress"]!;

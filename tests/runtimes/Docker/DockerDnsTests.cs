@@ -20,7 +20,7 @@ public sealed class DockerDnsSettingTests
         cluster.CreateNetwork("old");
         var vip = (string)cluster.Manager.CliJson("service", "create", "--network", "old", "--port", "80", "web")["vip4"]!;
         host.Run("run", "-d", "--name", "client", "--network", "old", Images.Busybox, "sleep", "1d");
-        using var client = new OneSocketClient((string)host.Inspect("client")["NetworkSettings"]!["SandboxKey"]!);
+        using var client = new OneSocketClient(host.Sandbox("client"));
 
         Assert.Equal([vip, PublicAnswer, "rcode 3", "rcode 3"], ((string[])["web", "www.example", "nobody", "no.test"]).Select(client.Ask));
         Assert.DoesNotContain("nobody", upstream.End("TERM"), StringComparison.Ordinal);
@@ -175,7 +175,7 @@ public abstract class DockerDnsScenarios : IDisposable
         _host.Run("network", "connect", "--link", "db:store", bridge, "client");
         _host.Run("network", "connect", $"{_network}-six-bridge", "client");
         var stranger = _host.Address("stranger", shared);
-        using var client = new OneSocketClient(Sandbox("client"));
+        using var client = new OneSocketClient(_host.Sandbox("client"));
         // Now the kernel has the answer.
         Wait.Until("the remote container resolves", () => client.Ask("db") == far.Address);
         Assert.Single(Dig("client", "db", "AAAA"));
@@ -281,7 +281,7 @@ public abstract class DockerDnsScenarios : IDisposable
     {
         Start("client");
         var neighbour = AddBridgeNeighbour("client");
-        using var client = new OneSocketClient(Sandbox("client"));
+        using var client = new OneSocketClient(_host.Sandbox("client"));
         string[] names = ["api", "cache", "www.example", "api"], answers = [_vip, neighbour, PublicAnswer, _vip];
         Assert.Equal(answers, names.Select(client.Ask));
 
@@ -307,7 +307,7 @@ public abstract class DockerDnsScenarios : IDisposable
         using var own = NameServer(_cluster.Cluster.Outside, PrivateServer, PrivateAnswer);
         Start("client", "--dns", PrivateServer, "--network-alias", "api", "--label", "overlaynet.service=api");
         var neighbour = AddBridgeNeighbour("client");
-        using var client = new OneSocketClient(Sandbox("client"));
+        using var client = new OneSocketClient(_host.Sandbox("client"));
         Wait.Until("it is a backend", () => Dig("client", "tasks.api").Count == 1);
         var second = $"{_network}-down";
         _cluster.CreateNetwork(second);
@@ -341,7 +341,7 @@ public abstract class DockerDnsScenarios : IDisposable
         Start("client");
         Start("replica", "--network-alias", "db");
         var neighbour = AddBridgeNeighbour("client");
-        using var client = new OneSocketClient(Sandbox("client"));
+        using var client = new OneSocketClient(_host.Sandbox("client"));
         Wait.Until("the alias resolves", () => client.Ask("db") == _host.Address("replica", _network));
 
         _host.Run("network", "connect", back, "client");
@@ -426,7 +426,7 @@ public abstract class DockerDnsScenarios : IDisposable
         _host.Node.Stop();
         // As an earlier release leaves a container.
         In("client", "nft", "delete", "table", "ip", "overlaynet-dns");
-        using var client = new OneSocketClient(Sandbox("client"));
+        using var client = new OneSocketClient(_host.Sandbox("client"));
         var before = client.Ask("api");
         var doctor = _host.Node.TryCli("doctor", "--json", "--state", _host.Node.State);
         var trace = _host.Node.TryCli("trace", "--state", _host.Node.State, "client", "api:80");
@@ -444,7 +444,7 @@ public abstract class DockerDnsScenarios : IDisposable
         Start("client", "--network-alias", "api");
         _host.Node.Stop();
         In("client", "nft", "delete", "table", "ip", "overlaynet-dns");
-        var (sandbox, own) = (Sandbox("client"), _host.Address("client", _network));
+        var (sandbox, own) = (_host.Sandbox("client"), _host.Address("client", _network));
         using var client = new OneSocketClient(sandbox);
         Assert.Equal(own, client.Ask("api"));
 
@@ -520,10 +520,8 @@ public abstract class DockerDnsScenarios : IDisposable
         }
     }
 
-    private string Sandbox(string container) => (string)_host.Inspect(container)["NetworkSettings"]!["SandboxKey"]!;
-
     private CommandResult In(string container, params string[] command) =>
-        Commands.Run("nsenter", [$"--net={Sandbox(container)}", .. command]).Succeeded();
+        Commands.Run("nsenter", [$"--net={_host.Sandbox(container)}", .. command]).Succeeded();
 
     private IReadOnlyList<string> Dig(string container, params string[] query) =>
         In(container, ["dig", "@127.0.0.11", "+short", "+tries=1", "+time=10", .. query]).Lines;

@@ -51,7 +51,7 @@ public abstract class DockerNetworksScenarios(DockerCluster cluster)
 
         var connections = services.SelectMany(_ => cluster.Hosts, (service, host) => Connect(host.Node.Address, service.Port)).ToList();
 
-        var sandbox = _one.Inspect("kept")["NetworkSettings"]!["SandboxKey"];
+        var sandbox = _one.Sandbox("kept");
         var clients = Commands.Run("nsenter", $"--net={sandbox}", "ss", "-Htn", "state", "established").Succeeded().Lines
             .Select(line => IPEndPoint.Parse(line.Trim().Split(' ')[^1]).Address.MapToIPv4().ToString());
         Assert.Equal(connections.Select(_ => ServiceCluster.OutsideAddress), clients);

@@ -1,6 +1,7 @@
 using System.Globalization;
 using OverlayNet.Contracts;
 using OverlayNet.Contracts.Input;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import.Docker;
@@ -12,7 +13,6 @@ internal sealed class NetworkConversion(ExistingCluster cluster, Imported into, 
     private const string SourceLabel = PluginLabels.ImportedFrom;
 
     private const string MtuOption = "com.docker.network.driver.mtu";
-    private const int MinMtu6 = 1280;
 
     // Swarm's VNIs are not carried over, and the bind address is carried over with the ports.
     private static readonly HashSet<string> KnownOptions =
@@ -135,7 +135,7 @@ internal sealed class NetworkConversion(ExistingCluster cluster, Imported into, 
         if ((network.DriverOptions?[MtuOption] ?? network.DriverOptions?["mtu"]) is not TextNode { Text: not "0" } mtu)
             return null;
         var (min, max) = NetworkOptions.Set.All.Single(option => option.Key == "mtu").Range!.Value;
-        min = hasIPv6 ? MinMtu6 : min;
+        min = hasIPv6 ? OverlayMtu.MinIPv6 : min;
         if (int.TryParse(mtu.Text, NumberStyles.None, CultureInfo.InvariantCulture, out var bytes) && bytes >= min && bytes <= max)
             return mtu.Text;
         problems.Add(new Problem(mtu.Place, $"the MTU '{mtu.Text}' is not supported", $"use {min} to {max}, or leave the option out"));
