@@ -29,9 +29,10 @@ public static class Releases
                 package.Succeeded().Text, tree).Succeeded();
             return Path.Combine(tree, "usr/lib/overlaynet");
         }
-        Commands.Run("bash", "-c", "git -C \"$0\" archive $1 | tar -xC $2", Tree.Root, commit, tree).Succeeded();
+        // The compiler's servers outlive the build, and must not inherit the lock.
         Commands.Run(TimeSpan.FromMinutes(14), "env", $"CustomBeforeDirectoryBuildTargets={Tree.Library("released.targets")}",
-            Path.Combine(tree, "tools", "build")).Succeeded();
+            "flock", "--close", tree, "bash", "-ec", "git -C \"$0\" archive $1 | tar -xC $2; $2/tools/build", Tree.Root, commit, tree)
+            .Succeeded();
         return Path.Combine(tree, "out");
     }
 }
