@@ -47,6 +47,7 @@ internal sealed class MemberDivergence(TimeProvider time)
         var (later, members) = (others.Count(view => view.Position.Incarnation > registry.Current.Incarnation), etcd.Client.Members.Count);
         _isTie = different * 2 <= members;
         _outvoted = _isTie && (later == 0 || later * 2 != members) ? null
-            : _outvoted?.Store == etcd ? _outvoted : (time.GetTimestamp(), etcd);
+            // A member that is cut off differs because it is behind.
+            : _outvoted?.Store == etcd && !store.IsCutOff ? _outvoted : (time.GetTimestamp(), etcd);
     }
 }

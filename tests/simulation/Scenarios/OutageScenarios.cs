@@ -36,6 +36,24 @@ internal static class OutageScenarios
         s.Expect(!WasRebuilt(s[3]));
     }
 
+    [Cluster(3, 1)]
+    public static async Task A_closed_port_starts_no_rebuild_when_the_others_begin_a_new_generation(Script s)
+    {
+        s.Faults.SnapshotDisks();
+        await s.CreateNetworkAsync(s[1]);
+        s.Faults.RollBack(s[1], s[2], s[3]);
+        await s.UntilAsync(() => s[3].Daemon?.Manager is { IsWorking: true, Registry: not null });
+        var before = s[3].Daemon!.Registry!.Current.Incarnation;
+
+        s.Faults.ClosePorts(s[3], EtcdPeerPort);
+        await s.WaitAsync(120);
+
+        s.Expect(s.Registry.Incarnation > before && s[3].Daemon!.Manager!.Store.Record!.Incarnation == before);
+        s.Expect(!WasRebuilt(s[3]));
+        await s.UntilStatusAsync(s[3], "no working store");
+        await s.FollowStatusAsync();
+    }
+
     [Cluster(2, 0)]
     public static async Task The_end_of_a_long_outage_stops_no_member(Script s)
     {
