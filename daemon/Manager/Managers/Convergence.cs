@@ -22,7 +22,7 @@ internal sealed class Convergence(ManagerPart manager, Membership self, TimeProv
         var chosen = reports.FirstOrDefault(report => report.Node == request.Take)
             ?? throw Refuse.Invalid("not-diverged", "take", request.Take, "this node reports no divergence",
                 $"choose from {Names.Some([.. reports.Select(report => report.Node).Distinct()])}");
-        return await TakeAsync(chosen, request.DryRun, cancel);
+        return await manager.Recovery.RunAloneAsync(request.DryRun, () => TakeAsync(chosen, request.DryRun, cancel));
     }
 
     private async Task<StepsReport> KeepAsync(ClusterRegistry registry, bool isDryRun, string by, CancellationToken cancel)

@@ -16,10 +16,10 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
     private static readonly TimeSpan LookForRegistry = TimeSpan.FromMilliseconds(50), RenewalTimeout = TimeSpan.FromSeconds(30);
 
     private volatile BackupFile? _restoring;
-    private int _restores;
+    private bool _isReplacing;
 
     /// <inheritdoc cref="IServedRegistry.IsBeingRestored"/>
-    public bool IsRestoring => Volatile.Read(ref _restores) > 0;
+    public bool IsRestoring => Volatile.Read(ref _isReplacing);
 
     private ManagerStore Store => manager.Store;
 
@@ -80,13 +80,17 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
             throw Refuse.Conflict("embedded", "registry", null,
                 "this cluster has a single manager (SQLite), so there is no majority to recover",
                 "if the cluster database is damaged, run 'overlaynet restore FILE'");
-        var steps = new StepLog(manager.Events, "recover", Self.NodeName);
-        var snapshot = Snapshot;
-        var others = snapshot.Managers.Where(n => n.Id != NodeId).ToList();
+        var others = Snapshot.Managers.Where(n => n.Id != NodeId).ToList();
         foreach (var unknown in request.Destroyed.Where(name => others.All(n => n.Name != name)))
             throw Refuse.Invalid("unknown-manager", "destroyed", unknown, "there is no other manager with this name",
                 $"choose from the other managers: {string.Join(", ", others.Select(n => n.Name))}");
         await RefuseWhileAMajorityLivesAsync(request, others, cancel);
+        return await RunAloneAsync(isDryRun: false, () => RecoverOwnStoreAsync(request, others, cancel));
+    }
+
+    private async Task<StepsReport> RecoverOwnStoreAsync(RecoverRequest request, List<Node> others, CancellationToken cancel)
+    {
+        var steps = new StepLog(manager.Events, "recover", Self.NodeName);
         steps.Add($"the {others.Count + 1} managers have no majority; recovering from this manager" +
             (request.Destroyed.Count > 0 ? $"; declared destroyed: {string.Join(", ", request.Destroyed)}" : ""));
 
@@ -101,7 +105,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         var state = backup.ToState();
         var recovery = RecoveryRecord.Of(state.Snapshot, state.Snapshot.Position, backup.Header.History);
         recovery = recovery with { Waiting = [.. recovery.Waiting.Except(lost)], Destroyed = [.. recovery.Waiting.Intersect(lost)] };
-        var next = NextAfter(backup.Header.Incarnation, snapshot.Incarnation);
+        var next = NextAfter(backup.Header.Incarnation, Snapshot.Incarnation);
         var notice = new Draft(state, host.Time.GetUtcNow().ToUnixTimeMilliseconds(), TimeSpan.Zero);
         if (state.Snapshot.Nodes.ContainsKey(NodeId))
             NodeReports.Note(notice, NodeId, RestoreConflicts.OlderSecrets);
@@ -168,15 +172,24 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
                 "the cluster database is healthy, and a restore would discard all changes made since the backup",
                 "add --dry-run to list the changes, or --force to restore anyway");
         }
-        var count = request.DryRun ? 0 : 1;
-        Interlocked.Add(ref _restores, count);
+        return await RunAloneAsync(request.DryRun, () => MergeAndReplaceAsync(request, backup, restored, cancel));
+    }
+
+    /// <summary>Runs a command that replaces the registry. Two at once would plan from one state, and choose one generation.</summary>
+    /// <exception cref="RegistryException">Another is running.</exception>
+    public async Task<StepsReport> RunAloneAsync(bool isDryRun, Func<Task<StepsReport>> replace)
+    {
+        if (isDryRun)
+            return await replace();
+        if (Interlocked.Exchange(ref _isReplacing, true))
+            throw Refuse.Unavailable("a restore, 'recover' or 'converge' is running on this manager", "see its result first");
         try
         {
-            return await MergeAndReplaceAsync(request, backup, restored, cancel);
+            return await replace();
         }
         finally
         {
-            Interlocked.Add(ref _restores, -count);
+            Volatile.Write(ref _isReplacing, false);
         }
     }
 

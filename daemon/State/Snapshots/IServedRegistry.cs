@@ -12,7 +12,7 @@ public interface IServedRegistry
     /// <summary>Nodes know a later state of this generation.</summary>
     bool IsRolledBack { get; }
 
-    /// <summary>A restore on this manager has read the store, and will replace it.</summary>
+    /// <summary>A restore or recovery on this manager has read the store, and will replace it.</summary>
     bool IsBeingRestored { get; }
 
     /// <summary>Whether a node's copy has diverged.</summary>

@@ -45,6 +45,7 @@ internal static class RestoreScenarios
         await s.WaitAsync(0.5);
 
         await s.RefusedAsync(s.Commands.RotateTokenAsync(s[3]), "a restore is running");
+        await s.RefusedAsync(s.RestoreAsync(s[3]), "is running on this manager");
 
         await s.DoAsync(restore);
         await s.DoAsync(s.Commands.RotateTokenAsync(s[3]));
