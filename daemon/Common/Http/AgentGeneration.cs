@@ -43,8 +43,9 @@ internal static class AgentGeneration
             throw Refuse.Outdated();
         if (registry.HasDiverged())
             throw Refuse.WhileDiverged();
-        if (registry.IsBeingRestored)
-            throw Refuse.Unavailable("a restore is running on this manager, and would discard the change", "retry when it has ended");
+        if (registry.IsBeingReplaced)
+            throw Refuse.Unavailable("a restore, 'recover' or 'converge' is running on this manager, and would discard the change",
+                "retry when it has ended");
     }
 
     /// <summary>Takes note of a caller that lost its membership without being removed.</summary>

@@ -144,8 +144,8 @@ internal sealed class RecoveryFindings(
             .. Known.Managers.Where(node => directory.Recent.All.Any(one => one.ShownId == node.Id && matches(one)))
                 .Select(node => node.Name),
         ];
-        if (Shown(one => one.IsFromNewerAuthority) is [var rotated, ..])
-            return $"manager {rotated} has a newer CA, and 'overlaynet status' there names the repair";
+        if (NewerManager.WithNewerAuthority(directory.Recent.All, Known) is { } rotated)
+            return $"manager {rotated.Name} has a newer CA, and 'overlaynet status' there names the repair";
         var expired = Shown(one => one.HasExpired && one.UntrustedId is not null);
         var views = ProbedNode.ViewsOf(directory.Recent.All).ToList();
         var position = own.Position;

@@ -267,7 +267,7 @@ internal sealed class ManagerPart : IAsyncDisposable
             IsStoreShared = Store.IsExternal,
             IsRolledBack = incarnation => Rollback.IsPending(incarnation) || Store.DivergedData is not null || _divergence.IsBehindHalf
                 || _node.Committed.Incarnation > incarnation,
-            IsBeingRestored = () => Recovery.IsRestoring,
+            IsBeingReplaced = () => Recovery.IsBeingReplaced,
             IsSuperseded = () => Others.IsSuperseded,
             IsRunningManager = id => id == NodeId || Peers.Reports.Any(report => report.NodeId == id),
         }, _loops.Stopping);

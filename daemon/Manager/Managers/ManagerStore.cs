@@ -78,7 +78,7 @@ internal sealed class ManagerStore : IAsyncDisposable
     /// <summary>A majority has been heard of just now.</summary>
     public bool IsWorking => Switch is { } store && store.SinceConfirmed < TimeSpan.FromSeconds(4);
 
-    /// <summary>This manager's etcd member runs, but follows no leader, as behind a closed port.</summary>
+    /// <summary>This manager's etcd member runs, but does not serve, as behind a closed port.</summary>
     public bool IsCutOff => _state.Phase == StorePhase.Troubled && Process.IsRunning;
 
     /// <summary>This manager's etcd member has served before, and its data is neither missing nor damaged.</summary>

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Discovery;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Managers;
@@ -16,6 +17,10 @@ internal static class NewerManager
                 $"manager {newer.Node} has newer cluster state, and a recovery here would undo changes that this manager has missed",
                 $"see 'overlaynet status' on {newer.Node}, and recover there");
     }
+
+    /// <summary>Such a manager refuses this one's certificate, so its own certificate is the only sign that it is ahead.</summary>
+    public static Node? WithNewerAuthority(IEnumerable<ProbedNode> others, Snapshot known) =>
+        known.Managers.FirstOrDefault(node => others.Any(other => other.IsFromNewerAuthority && other.ShownId == node.Id));
 
     public static RegistryException MajorityLives() => Refuse.Conflict("majority-lives", "registry", null,
         "a majority of the managers is working", "no recovery is needed; check the managers with 'overlaynet node ls --managers'");

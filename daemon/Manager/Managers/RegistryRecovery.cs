@@ -16,10 +16,10 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
     private static readonly TimeSpan LookForRegistry = TimeSpan.FromMilliseconds(50), RenewalTimeout = TimeSpan.FromSeconds(30);
 
     private volatile BackupFile? _restoring;
-    private bool _isReplacing;
+    private bool _isBeingReplaced;
 
-    /// <inheritdoc cref="IServedRegistry.IsBeingRestored"/>
-    public bool IsRestoring => Volatile.Read(ref _isReplacing);
+    /// <inheritdoc cref="IServedRegistry.IsBeingReplaced"/>
+    public bool IsBeingReplaced => Volatile.Read(ref _isBeingReplaced);
 
     private ManagerStore Store => manager.Store;
 
@@ -75,7 +75,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
     {
         ExternalStore.RefuseRestore(options);
         if (manager is { IsWorking: true, Registry: { } outdated } && manager.Rollback.WaitsFor(outdated) is [_, ..] missing)
-            return await RecoverRolledBackAsync(outdated, missing, request, cancel);
+            return await RunAloneAsync(isDryRun: false, () => RecoverRolledBackAsync(outdated, missing, request, cancel));
         if (Store.Record is null)
             throw Refuse.Conflict("embedded", "registry", null,
                 "this cluster has a single manager (SQLite), so there is no majority to recover",
@@ -181,7 +181,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
     {
         if (isDryRun)
             return await replace();
-        if (Interlocked.Exchange(ref _isReplacing, true))
+        if (Interlocked.Exchange(ref _isBeingReplaced, true))
             throw Refuse.Unavailable("a restore, 'recover' or 'converge' is running on this manager", "see its result first");
         try
         {
@@ -189,7 +189,7 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         }
         finally
         {
-            Volatile.Write(ref _isReplacing, false);
+            Volatile.Write(ref _isBeingReplaced, false);
         }
     }
 
@@ -366,9 +366,9 @@ internal sealed class RegistryRecovery(ManagerPart manager, DaemonOptions option
         var others = Store.IsWorking ? [] : await directory.AskManagersAsync(cancel);
         if (Store.IsWorking)
             throw NewerManager.MajorityLives();
-        if (Array.Find(others, other => other.IsFromNewerAuthority && Snapshot.Managers.Any(node => node.Id == other.ShownId)) is { } newer)
+        if (NewerManager.WithNewerAuthority(others, Snapshot) is { } newer)
             throw Refuse.Conflict("manager-behind", "registry", null,
-                $"the manager at {newer.Address.Authority} has a newer CA, so this manager has missed changes",
+                $"manager {newer.Name} has a newer CA, so this manager has missed changes",
                 "see 'overlaynet status' there; if it works, join it with 'overlaynet join', without 'leave'");
         NewerManager.RefuseRecovery([.. ProbedNode.ViewsOf(others)], manager.Position);
     }

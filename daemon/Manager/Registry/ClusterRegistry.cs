@@ -74,7 +74,7 @@ public sealed class ClusterRegistry : IServedRegistry, IAsyncDisposable
     /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
     public bool IsRolledBack => _core.Options.IsRolledBack(Current.Incarnation);
 
-    public bool IsBeingRestored => _core.Options.IsBeingRestored();
+    public bool IsBeingReplaced => _core.Options.IsBeingReplaced();
 
     public long SeenRevision => Replica.Leases.Revision;
 

@@ -13,7 +13,7 @@ public interface IServedRegistry
     bool IsRolledBack { get; }
 
     /// <summary>A restore or recovery on this manager has read the store, and will replace it.</summary>
-    bool IsBeingRestored { get; }
+    bool IsBeingReplaced { get; }
 
     /// <summary>Whether a node's copy has diverged.</summary>
     /// <param name="nodeId">Null: that of any node, or any manager's store.</param>

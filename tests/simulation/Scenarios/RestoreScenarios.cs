@@ -44,7 +44,7 @@ internal static class RestoreScenarios
         var restore = s.RestoreAsync(s[3]);
         await s.WaitAsync(0.5);
 
-        await s.RefusedAsync(s.Commands.RotateTokenAsync(s[3]), "a restore is running");
+        await s.RefusedAsync(s.Commands.RotateTokenAsync(s[3]), "is running on this manager, and would discard the change");
         await s.RefusedAsync(s.RestoreAsync(s[3]), "is running on this manager");
 
         await s.DoAsync(restore);

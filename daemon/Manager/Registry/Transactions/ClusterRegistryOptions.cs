@@ -26,8 +26,8 @@ public sealed record ClusterRegistryOptions
     /// <summary>Whether a node has shown that this incarnation has lost changes, and the repair has not begun yet.</summary>
     public Func<long, bool> IsRolledBack { get; init; } = _ => false;
 
-    /// <inheritdoc cref="IServedRegistry.IsBeingRestored"/>
-    public Func<bool> IsBeingRestored { get; init; } = () => false;
+    /// <inheritdoc cref="IServedRegistry.IsBeingReplaced"/>
+    public Func<bool> IsBeingReplaced { get; init; } = () => false;
 
     /// <summary>Whether another manager is known to have a newer incarnation in another store, which will replace this one.</summary>
     public Func<bool> IsSuperseded { get; init; } = () => false;
