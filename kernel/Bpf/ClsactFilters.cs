@@ -52,7 +52,6 @@ public sealed class ClsactFilters(NetlinkSocket socket, string prefix)
     /// <exception cref="NetlinkException">The kernel refused.</exception>
     public void Remove(string owner)
     {
-        _listed.Clear();
         var name = prefix + owner;
         foreach (var link in Qdiscs.Keys)
         {

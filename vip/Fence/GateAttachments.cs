@@ -33,8 +33,8 @@ internal sealed class GateAttachments(string gate, string pins, IReadOnlyDiction
     /// <returns>Where the gate is not in force, and why; null: it is everywhere.</returns>
     public string? Reconcile(IReadOnlyList<Link> links, Func<Link, GateHook?> ingressOf, ClsactFilters? shared = null)
     {
-        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        var filters = shared ?? KernelGate.Filters(socket);
+        using var socket = shared is null ? NetlinkSocket.Open(NetlinkProtocol.Route) : null;
+        var filters = shared ?? KernelGate.Filters(socket!);
         var covered = new Dictionary<int, GateHook>();
         string? gap = null;
         foreach (var link in links)
