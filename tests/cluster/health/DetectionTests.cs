@@ -105,7 +105,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
             var backend = service.Backends[2];
             Wait.Until("its endpoints are out",
                 () => health.Apis.Take(2).All(api => api.IsOut(service.Name, backend.Name, backend.Address!)));
-            // HealthControllerTests has the limit of six seconds, by a fake clock.
+            // SilentNodeTests has the limit of six seconds, by a fake clock.
             Latency.Report(output, "backends of a dead host removed", Stopwatch.GetElapsedTime(since), 6);
             Assert.Equal("unreachable", health.Apis[0].State(service.Name, backend.Name));
             // By what its peers found, not by the timeout of 30 s for its heartbeats.
