@@ -70,6 +70,18 @@ public sealed class EgressTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_container_that_bypasses_one_rule_does_not_block_changes_of_the_others()
+    {
+        await AddAsync("one", "app any 203.0.113.0/24");
+        await _fixture.Registry.Endpoints.CreateAsync(
+            RegistryFixture.Endpoint("twice", "app") with { Labels = new() { [EgressRule.OtherRouteLabel] = "its interface eth1" } });
+
+        await AddAsync("two", "app billing 10.9.0.0/16");
+
+        await AssertRefusedAsync("could leave through its interface eth1", AddAsync("two", "app any 10.8.0.0/16"));
+    }
+
+    [Fact]
     public async Task A_node_of_an_earlier_release_gets_no_rule_no_container_under_one_and_no_multicast()
     {
         await RegisterAsync(2);
