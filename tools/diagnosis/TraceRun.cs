@@ -25,17 +25,14 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
     /// <exception cref="CommandFailure">There is no such endpoint here.</exception>
     public async Task<TraceReport> RunAsync(string from, TraceTarget target, int? family, bool udp)
     {
-        var endpoint = Find(from, target);
-        var network = node.Snapshot.Networks.First(known => known.Id == endpoint.NetworkId);
-        var netns = ObjectNames.Netns(node.NodeId, network);
-        var inside = NamespaceReading.Of(endpoint.Netns);
-        var outside = NamespaceReading.Of(NamedNamespaces.PathOf(netns));
-        var hops = TraceWalk.Attachment(endpoint, network, netns, inside, outside).ToList();
+        var named = Read(Find(from, target));
+        var (endpoint, network, inside) = (named.Endpoint, named.Network, NamespaceReading.Of(named.Endpoint.Netns));
+        var hops = named.Hops(inside);
         var paths = new List<TracePath>();
         try
         {
-            if (inside is not null && outside is not null)
-                await WalkAsync(inside, outside);
+            if (inside is not null && named.Outside is not null)
+                await WalkAsync(inside);
         }
         catch (Exception e) when (e is IOException or SocketException)
         {
@@ -53,7 +50,7 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
             Ok = hops.All(hop => hop.Ok) && paths.All(path => path.Hops.All(hop => hop.Ok) && path.Probe?.Outcome is null or "answered"),
         };
 
-        async Task WalkAsync(NamespaceReading inside, NamespaceReading outside)
+        async Task WalkAsync(NamespaceReading inside)
         {
             using var client = NamespaceReading.Open(endpoint.Netns);
             var addresses = await AddressesAsync(endpoint, network, target, client, hops);
@@ -62,9 +59,12 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
             foreach (var address in addresses.Where(
                 address => family is null || family == (address.AddressFamily == AddressFamily.InterNetwork ? 4 : 6)))
             {
-                if ((address.AddressFamily == AddressFamily.InterNetwork ? endpoint.Address4 : endpoint.Address6) is { } source)
-                    paths.Add(
-                        Path(endpoint, network, netns, source, address, target.Port, udp, client, inside, outside, host, rules));
+                var used = RoutedThrough(named, client, address);
+                if (used != named)
+                    hops.AddRange(used.Hops(inside).Except(hops).ToList());
+                if (used.Outside is not null
+                    && (address.AddressFamily == AddressFamily.InterNetwork ? used.Endpoint.Address4 : used.Endpoint.Address6) is { } source)
+                    paths.Add(Path(used, source, address, target.Port, udp, client, inside, host, rules));
             }
             if (paths.Count == 0 && hops.All(hop => hop.Ok))
                 hops.Add(TraceWalk.Fault("name", target.Name, addresses.Count == 0
@@ -80,20 +80,40 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
     private Endpoint Find(string from, TraceTarget target)
     {
         var path = from.StartsWith('/') ? from : NamedNamespaces.PathOf(from);
-        var found = node.Snapshot.Endpoints.Where(endpoint => endpoint.Kind == EndpointKind.Container && endpoint.Name == from).ToList();
+        // Where another node has a container of that name too, the one here may be called NAME-NODE.
+        var found = new[] { from, $"{from}-{node.Name}" }.SelectMany(name => node.Snapshot.Endpoints
+            .Where(endpoint => endpoint.Kind == EndpointKind.Container && endpoint.Name == name)).ToList();
         if (found.Count == 0)
             found = [.. node.Snapshot.Endpoints.Where(
                 endpoint => endpoint.Kind == EndpointKind.Container
                     && (endpoint.Netns == path || (from.Length >= 4 && endpoint.Id.StartsWith(from, StringComparison.Ordinal))))];
         var here = found.FirstOrDefault(endpoint => endpoint.NodeId == node.NodeId);
         if (here is not null)
-            return node.Snapshot.Endpoints.Where(other => other.NodeId == node.NodeId && other.Netns == here.Netns).Prepend(here)
-                .FirstOrDefault(endpoint => Has(node.Snapshot.Networks.First(known => known.Id == endpoint.NetworkId), target), here);
+            return InNamespaceOf(here).Prepend(here).FirstOrDefault(endpoint => Has(NetworkOf(endpoint), target), here);
         throw found.Count > 0
             ? new CommandFailure(ExitCodes.BadInput, $"endpoint '{from}' is on node {node.NodeNameOf(found[0].NodeId)}, not on this one",
                 $"run the trace on {node.NodeNameOf(found[0].NodeId)}")
             : new CommandFailure(ExitCodes.BadInput, $"FROM '{from}' is not an endpoint on this node",
                 "give the name or id of an endpoint, or its namespace; 'overlaynet endpoint ls' lists them");
+    }
+
+    /// <summary>The container's routes decide which of its networks carries traffic to an address outside the named one.</summary>
+    private Attachment RoutedThrough(Attachment named, NetworkNamespace client, IPAddress address) =>
+        !Has(named.Network, new TraceTarget("", address, 0)) && NamespaceSocket.SourceFor(client, address) is { } source
+        && InNamespaceOf(named.Endpoint).FirstOrDefault(one => source.Equals(one.Address4) || source.Equals(one.Address6)) is { } routed
+        && routed.Id != named.Endpoint.Id
+            ? Read(routed)
+            : named;
+
+    private IEnumerable<Endpoint> InNamespaceOf(Endpoint endpoint) =>
+        node.Snapshot.Endpoints.Where(other => other.NodeId == node.NodeId && other.Netns == endpoint.Netns);
+
+    private Network NetworkOf(Endpoint endpoint) => node.Snapshot.Networks.First(known => known.Id == endpoint.NetworkId);
+
+    private Attachment Read(Endpoint endpoint)
+    {
+        var netns = ObjectNames.Netns(node.NodeId, NetworkOf(endpoint));
+        return new(endpoint, NetworkOf(endpoint), netns, NamespaceReading.Of(NamedNamespaces.PathOf(netns)));
     }
 
     private bool Has(Network network, TraceTarget target) => target.Address is { } address
@@ -176,9 +196,10 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
     }
 
     private TracePath Path(
-        Endpoint endpoint, Network network, string netns, IPAddress source, IPAddress address, int port, bool udp,
-        NetworkNamespace client, NamespaceReading inside, NamespaceReading outside, NamespaceReading host, Ruleset? rules)
+        Attachment from, IPAddress source, IPAddress address, int port, bool udp,
+        NetworkNamespace client, NamespaceReading inside, NamespaceReading host, Ruleset? rules)
     {
+        var (endpoint, network, netns, outside) = (from.Endpoint, from.Network, from.Netns, from.Outside!);
         var destination = TraceDestination.Of(node.Snapshot, network.Id, address, node.NodeId);
         var (hops, givenPort) = (new List<TraceHop>(), port);
         if (destination.Service is { } service)
@@ -305,4 +326,11 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
     }
 
     private static int NamespacePort(string path) => NamespaceReading.Of(path)?.Link(ObjectNames.Tunnel)?.Vxlan?.Port ?? 4789;
+
+    /// <param name="Netns">The name of the network's namespace.</param>
+    /// <param name="Outside">What that namespace has; null: it is gone.</param>
+    private sealed record Attachment(Endpoint Endpoint, Network Network, string Netns, NamespaceReading? Outside)
+    {
+        public List<TraceHop> Hops(NamespaceReading? inside) => [.. TraceWalk.Attachment(Endpoint, Network, Netns, inside, Outside)];
+    }
 }

@@ -90,6 +90,21 @@ public sealed class TraceTests(GalleryCluster world)
         GalleryCluster.AwaitHealthy(world.Cluster.Nodes[1]);
     }
 
+    [Fact]
+    public void A_name_that_another_node_has_too_means_the_container_on_this_node()
+    {
+        var twin = world.Cluster.AddContainer("twin", world.Cluster.Nodes[0]);
+        world.Cluster.Nodes[0].Cli("attach", "--network", "app", "--netns", twin.NetnsPath, "--name", "client2-node1");
+        try
+        {
+            Assert.Equal("client2-node1", (string?)JsonNode.Parse(Trace(1, "client2", "web", "--no-probe").Output)!["from"]);
+        }
+        finally
+        {
+            world.Cluster.Nodes[0].Cli("detach", "client2-node1");
+        }
+    }
+
     [Theory]
     [InlineData("is not an endpoint on this node", "nobody", "web")]
     [InlineData("not on this one", "client2", "web")]

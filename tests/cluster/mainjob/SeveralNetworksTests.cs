@@ -63,6 +63,27 @@ public sealed class SeveralNetworksTests(TwoNetworksCluster world) : IClassFixtu
     }
 
     [Fact]
+    public void A_trace_to_the_outside_is_judged_by_the_network_that_has_the_default_route()
+    {
+        _node.Cli("network", "create", "--subnet", "10.73.0.0/24", "--subnet6", "fd73::/64", "guarded");
+        _node.Cli("policy", "mode", "--network", "guarded", "--egress", "enforce");
+        var (free, jailed) = (world.Cluster.Attach("free", _node, "back"), world.Cluster.Attach("jailed", _node, "guarded"));
+        free.Attach("guarded");
+        jailed.Attach("back");
+
+        foreach (var outside in new[] { Cluster.OutsideAddress, "2001:db8:2::fe" })
+        {
+            TraceFrom(free, "guarded", outside).Succeeded();
+            Assert.Matches("FAULT policy +guarded: denied", TraceFrom(jailed, "back", outside).Output);
+        }
+
+        CommandResult TraceFrom(Container container, string network, string target) => Commands.AsRootIn(_node.Netns,
+            Path.Combine(Tree.Out, "overlaynet"), "--socket", _node.Socket, "trace", "--state", _node.State,
+            (string)_node.Get($"/v1/endpoints?network={network}").AsArray().Single(one => (string?)one!["name"] == container.Name)!["id"]!,
+            target);
+    }
+
+    [Fact]
     public void Detaching_hands_the_default_route_over_and_leaves_no_rules()
     {
         var container = world.Cluster.AddContainer("leaver", _node);
