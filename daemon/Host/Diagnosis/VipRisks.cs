@@ -29,10 +29,16 @@ internal static class VipRisks
         var obstacles = members.Select(node => ObstacleOf(snapshot, vip, networks, node)).OfType<Obstacle>().ToList();
         yield return obstacles is [var first, ..]
             ? Risk([only], $"no other node can hold the floating VIP now ({Some(obstacles.Select(one => one.Problem))})", first.Remedy)
-            : Risk([only], "it is the only node that may hold the floating VIP", snapshot.DataNodes.Skip(1).Any()
-                ? $"give a second node a priority: overlaynet floating-vip update --priority-add NODE=N {vip.Name}"
-                : "join a second host to the cluster, and give it a priority with 'overlaynet floating-vip update --priority'");
+            : Risk([only], "it is the only node that may hold the floating VIP", HowToAddMember(snapshot, vip));
     }
+
+    private static string HowToAddMember(Snapshot snapshot, FloatingVip vip) =>
+        !snapshot.DataNodes.Skip(1).Any()
+            ? "join a second host to the cluster, and give it a priority with 'overlaynet floating-vip update --priority'"
+        : vip is { Priority: > 0, NodeLabels.Count: > 0 }
+            ? $"give a second node the labels {string.Join(", ", vip.NodeLabels.Select(label => $"{label.Key}={label.Value}"))} " +
+                "with 'overlaynet node update --label-add'"
+        : $"give a second node a priority: overlaynet floating-vip update --priority-add NODE=N {vip.Name}";
 
     /// <returns>Null: the member could hold the floating VIP.</returns>
     private static Obstacle? ObstacleOf(Snapshot snapshot, FloatingVip vip, List<Network> networks, Node node) =>

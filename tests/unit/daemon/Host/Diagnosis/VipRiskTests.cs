@@ -54,6 +54,14 @@ public sealed class VipRiskTests
     }
 
     [Fact]
+    public void A_vip_that_selects_its_members_by_label_needs_a_second_node_with_the_label()
+    {
+        var labelled = Vip with { Priority = 100, NodeLabels = new Dictionary<string, string> { ["edge"] = "true" } };
+
+        Assert.Contains("the labels edge=true", Assert.Single(Risks("aM cM wW", labelled)).Remedy, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_plain_vip_needs_no_manager_and_counts_its_partners()
     {
         var plain = Vip with { Mode = FloatingVipMode.Vrrp };
