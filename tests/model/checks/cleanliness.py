@@ -43,7 +43,8 @@ class Leftovers(Check):
     def _needs(self, node, name):
         network = self.model.networks.get(name)
         endpoints = list(self.model.endpoints_on(network))
-        return (any(endpoint.container.node == node for endpoint in endpoints)
+        exits = [self.model.floating_vips[vip] for (used, _), vip in self.model.egress_rules.items() if used == name]
+        return (any(endpoint.container.node == node for endpoint in endpoints) or any(vip.priorities[node] for vip in exits)
                 or (bool(endpoints or list(self.model.services_on(network))) and self.model.has_host_access(network)))
 
     def _known_addresses(self, overlays):
