@@ -10,6 +10,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using OverlayNet.Kernel;
 using OverlayNet.TestHarness;
+using OverlayNet.TestHarness.Compatibility;
 using OverlayNet.TestHarness.Managers;
 
 namespace OverlayNet.ClusterTests.Managers;
@@ -101,7 +102,7 @@ public sealed class RegistryScale(ITestOutputHelper output)
         Assert.Equal(sent.Count * joined.Count, delays.Count);
 
         node.Kill();
-        var restart = Stopwatch.StartNew();
+        var (restart, agentsCpu, received) = (Stopwatch.StartNew(), Cpu(Environment.ProcessId), joined.Sum(a => a.Bytes));
         node.Start();
         var up = restart.Elapsed;
         var (_, _, marker) = await api.SendAsync(HttpMethod.Patch, "/v1/endpoints/scale0000001", new JsonObject { ["weight"] = 77 });
@@ -110,8 +111,14 @@ public sealed class RegistryScale(ITestOutputHelper output)
         output.WriteLine($"manager killed and started: its API answers after {up.TotalSeconds:0.0} s, every agent is in " +
             $"step {restart.Elapsed.TotalSeconds:0.0} s after the start; snapshots " +
                 $"sent: {joined.Sum(a => a.Snapshots)}; RSS {Rss(node.Pid)} MB");
+        var bytesEach = (joined.Sum(a => a.Bytes) - received) / joined.Count;
+        output.WriteLine($"CPU time until then: manager {Cpu(node.Pid):0} s, agents {Cpu(Environment.ProcessId) - agentsCpu:0} s; " +
+            $"{bytesEach} bytes sent to each");
         output.WriteLine($"machine: {Environment.ProcessorCount} processors, " +
             $"load {File.ReadAllText("/proc/loadavg").Split(' ')[0]} (agents and whatever else ran included)");
+
+        // If the manager took the waiting nodes for silent, it would send each of them a health record for every other.
+        Assert.InRange(bytesEach, 0, 10_000);
 
         // The timeout has spared every running node, and still finds one that stops.
         var stopped = joined.First();
@@ -124,6 +131,43 @@ public sealed class RegistryScale(ITestOutputHelper output)
             await agent.DisposeAsync();
 
         int TimedOut() => node.Log.AsSpan().Count("no heartbeat for");
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public async Task Among_five_thousand_nodes_a_real_worker_pauses_its_heartbeats_and_one_of_10d5ecc1_does_not()
+    {
+        const string Count = "overlaynet_heartbeat_lateness_seconds_count";
+        using var cluster = Cluster.Lay(3);
+        var (manager, current, earlier) = (cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]);
+        // The simulated nodes only join. Marking each would change the registry, and every change causes a heartbeat.
+        manager.Configure("manager.unmanagedAfter: 1h");
+        manager.Start();
+        manager.Cli("init", "--address", manager.Address, "--name", manager.Name);
+        var token = manager.Cli("token", "show", "--quiet", "worker").Text;
+        Commands.In(manager.Netns, "ip", "route", "add", "local", "10.77.0.0/16", "dev", "lo").Succeeded();
+        using var api = new NodeApi(manager);
+        using var ns = NetworkNamespace.Open($"/run/netns/{manager.Netns}");
+        await Parallel.ForAsync(0, 5000, new ParallelOptions { MaxDegreeOfParallelism = 16 },
+            async (i, _) => await (await LightAgent.JoinAsync(api, manager, ns, token, i)).DisposeAsync());
+        earlier.Programs = Releases.Programs(Releases.Of10d5ecc1);
+        foreach (var worker in new[] { current, earlier })
+        {
+            worker.Start();
+            worker.Cli("join", "--token", token, "--name", worker.Name, manager.Address);
+            using var own = new NodeApi(worker);
+            Wait.Until("it counts its heartbeats", () => own.GetText("/metrics").Contains(Count, StringComparison.Ordinal));
+        }
+        var (logged, paused, usual) = (current.Log.Length, Heartbeats(current), Heartbeats(earlier));
+
+        Wait.Until("the earlier release has sent 45 heartbeats", () => Heartbeats(earlier) >= usual + 45, TimeSpan.FromMinutes(2));
+
+        Assert.InRange(Heartbeats(current) - paused, 5, 20);
+        Assert.DoesNotContain("lost the connection", current.Log[logged..], StringComparison.Ordinal);
+        Assert.DoesNotMatch("node[23] .*to (unknown|down)", manager.Cli("events").Output);
+        Assert.Matches("""node_health{node="node2",state="(ok|degraded)"}""", api.GetText("/metrics"));
+
+        static double Heartbeats(ClusterNode node) => Recovery.Metric(node, Count);
     }
 
     /// <summary>
@@ -208,6 +252,8 @@ public sealed class RegistryScale(ITestOutputHelper output)
 
         public int Lines => Volatile.Read(ref _lines);
 
+        public long Bytes { get; private set; }
+
         public int Snapshots { get; private set; }
 
         public ConcurrentQueue<(long Revision, long At)> Heard { get; } = new();
@@ -268,6 +314,7 @@ public sealed class RegistryScale(ITestOutputHelper output)
                         }
                         var at = Stopwatch.GetTimestamp();
                         Interlocked.Increment(ref _lines);
+                        Bytes += line.Length;
                         // Light: the revision alone is read, which comes before what changed.
                         var from = line.IndexOf("\"revision\":", StringComparison.Ordinal) + 11;
                         var revision = long.Parse(line.AsSpan(from, line.AsSpan(from).IndexOfAny(',', '}')), CultureInfo.InvariantCulture);

@@ -82,12 +82,12 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     internal LiveNodes? Live(Snapshot snapshot, TimeSpan timeout)
     {
         var live = new Dictionary<string, NodeObservations?>();
-        var areManyReconnecting = liveness.AreManyReconnecting(timeout);
+        var mayBeConnecting = liveness.AreManyReconnecting(timeout) || !liveness.HasListenedFor(timeout, snapshot.Nodes.Count);
         foreach (var node in snapshot.Nodes.Values.Where(node => node.State == NodeState.Ready))
         {
             if (liveness.SinceHeard(node.Id) < timeout)
                 live[node.Id] = liveness.Last(node.Id)?.Observations;
-            else if (areManyReconnecting || liveness.Silence(node.Id) < timeout)
+            else if (mayBeConnecting)
                 return null;
         }
         return new LiveNodes(live);

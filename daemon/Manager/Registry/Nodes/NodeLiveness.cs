@@ -18,6 +18,10 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
 {
     // While many nodes reconnect, the others get up to this many timeouts.
     private const int MaxTimeoutsInWave = 10;
+
+    // A manager that accepts thousands of connections at once needs several seconds for the first heartbeat on any of them.
+    private const int SmallCluster = 100;
+    private static readonly TimeSpan ConnectTimePerNode = TimeSpan.FromMilliseconds(5);
     private readonly ConcurrentDictionary<string, LastHeartbeat> _heartbeats = new();
     private readonly ConcurrentDictionary<TimeSpan, ReconnectWave> _waves = new(concurrencyLevel: 1, capacity: 2);
     private readonly ConcurrentDictionary<string, TaskCompletionSource> _nextHeartbeats = new();
@@ -113,6 +117,10 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
 
     /// <summary>How long a node has been silent while this manager listened.</summary>
     public TimeSpan Silence(string nodeId) => Since(Math.Max(Last(nodeId)?.At ?? 0, Volatile.Read(ref _listeningSince)));
+
+    /// <summary>Whether all nodes of a cluster could have connected since this manager listens, and then have used up a timeout.</summary>
+    public bool HasListenedFor(TimeSpan period, int nodeCount) =>
+        Since(Volatile.Read(ref _listeningSince)) >= period + (ConnectTimePerNode * Math.Max(0, nodeCount - SmallCluster));
 
     public void Forget(string nodeId)
     {

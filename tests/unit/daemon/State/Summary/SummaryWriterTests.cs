@@ -194,6 +194,25 @@ public sealed class SummaryWriterTests
         }
     }
 
+    [Theory]
+    [InlineData(100, 5)]
+    [InlineData(250, 6)]
+    public async Task A_manager_that_has_just_started_waits_longer_for_a_large_cluster_to_connect(int nodes, int seconds)
+    {
+        await using var fixture = await RegistryFixture.StartAsync(nodes);
+        var writer = Writer(fixture, fixture.Registry);
+
+        for (var second = 1; second <= seconds; second++)
+        {
+            Assert.Empty(fixture.Registry.Current.Health);
+            fixture.Time.Advance(TimeSpan.FromSeconds(1));
+            await BeatAsync(fixture.Registry, 1);
+            await writer.UpdateAsync(default);
+        }
+
+        Assert.Equal(nodes - 1, fixture.Registry.Current.Health.Values.Count(record => record.State == HealthState.Unknown));
+    }
+
     private static IEnumerable<string> HealthEvents(RegistryFixture fixture) =>
         fixture.Events.Since(0).Where(one => one.Action == "health").Select(one => $"{one.Kind} {one.Object} {one.Message}");
 
