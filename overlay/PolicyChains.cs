@@ -145,9 +145,6 @@ internal static class PolicyChains
     public static NfExpressions Has(this NfExpressions e, NfMeta key, string set, bool inverted = false) =>
         e.Meta(key, 0).Lookup(set, 0, inverted);
 
-    public static NfExpressions LoadAddress(this NfExpressions e, bool ipv6, bool isDestination, int register) =>
-        e.Payload(NfPayloadBase.Network, (ipv6 ? 8 : 12) + (isDestination ? Length(ipv6) : 0), Length(ipv6), register);
-
     public static NfExpressions LoadPort(this NfExpressions e, bool isDestination, int register) =>
         e.Payload(NfPayloadBase.Transport, isDestination ? 2 : 0, 2, register);
 

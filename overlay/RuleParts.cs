@@ -87,12 +87,6 @@ internal static class RuleParts
 
     internal static NfExpressions UdpPort(this NfExpressions e, int port) => e.MatchL4Protocol(Udp).MatchDestinationPort((ushort)port);
 
-    internal static NfExpressions LoadSource(this NfExpressions e, bool ipv6, int register = 0) =>
-        e.Payload(NfPayloadBase.Network, ipv6 ? 8 : 12, ipv6 ? 16 : 4, register);
-
-    internal static NfExpressions LoadDestination(this NfExpressions e, bool ipv6) =>
-        e.Payload(NfPayloadBase.Network, ipv6 ? 24 : 16, ipv6 ? 16 : 4, 0);
-
     internal static NfExpressions InputIn(this NfExpressions e, string set, bool inverted = false) =>
         e.Meta(NfMeta.InputInterfaceName, 0).Lookup(set, 0, inverted);
 

@@ -320,6 +320,19 @@ public sealed class NfExpressions
     public NfExpressions MatchSourcePort(ushort port) =>
         Payload(NfPayloadBase.Transport, 0, 2, 0).Compare(NfCompare.Equal, 0, [(byte)(port >> 8), (byte)port]);
 
+    /// <summary>Loads an address of the IP header; in inet tables match the family first.</summary>
+    public NfExpressions LoadAddress(bool ipv6, bool isDestination, int register)
+    {
+        var (source, length) = ipv6 ? (8, 16) : (12, 4);
+        return Payload(NfPayloadBase.Network, isDestination ? source + length : source, length, register);
+    }
+
+    /// <inheritdoc cref="LoadAddress"/>
+    public NfExpressions LoadSource(bool ipv6, int register = 0) => LoadAddress(ipv6, isDestination: false, register);
+
+    /// <inheritdoc cref="LoadAddress"/>
+    public NfExpressions LoadDestination(bool ipv6, int register = 0) => LoadAddress(ipv6, isDestination: true, register);
+
     /// <summary>Goes on for sources in (or outside) a network; in inet tables match the family first. Uses registers 0-3.</summary>
     public NfExpressions MatchSource(IPNetwork network, bool inverted = false) => MatchAddress(network, destination: false, inverted);
 
@@ -370,8 +383,7 @@ public sealed class NfExpressions
         network.BaseAddress.TryWriteBytes(prefix, out var length);
         for (var bit = 0; bit < network.PrefixLength; bit++)
             mask[bit / 8] |= (byte)(0x80 >> bit % 8);
-        var offset = (length, destination) switch { (4, false) => 12, (4, true) => 16, (_, false) => 8, _ => 24 };
-        Payload(NfPayloadBase.Network, offset, length, 0);
+        LoadAddress(ipv6: length > 4, destination, 0);
         if (network.PrefixLength < length * 8)
             Bitwise(0, 0, mask[..length], stackalloc byte[length]);
         return Compare(inverted ? NfCompare.NotEqual : NfCompare.Equal, 0, prefix[..length]);

@@ -82,18 +82,15 @@ internal sealed class ClientAddressTable
             .Compare(NfCompare.Equal, 0, inside.GetAddressBytes());
         foreach (var transit in transitRanges.Where(range => IsIPv6(range.BaseAddress) == ipv6))
             rule.MatchSource(transit, inverted: true);
-        return ("keep the client's address", LoadDestination(rule, ipv6).Lookup(Of(Masqueraded, ipv6), 0, inverted: true)
-            .Payload(NfPayloadBase.Network, ipv6 ? 8 : 12, ipv6 ? 16 : 4, 0).SourceNat(FamilyOf(inside), 0));
+        return ("keep the client's address", rule.LoadDestination(ipv6).Lookup(Of(Masqueraded, ipv6), 0, inverted: true)
+            .LoadSource(ipv6).SourceNat(FamilyOf(inside), 0));
     }
 
     private NamedRule MasqueradeUdp(bool ipv6) => ("would answer from another network",
-        LoadDestination(Family(ipv6).MatchInputInterface(_network.IngressLink).MatchL4Protocol(VipPort.Udp), ipv6)
+        Family(ipv6).MatchInputInterface(_network.IngressLink).MatchL4Protocol(VipPort.Udp).LoadDestination(ipv6)
             .Lookup(Of(Misrouted, ipv6), 0).Masquerade());
 
     private static NfExpressions Family(bool ipv6) => new NfExpressions().MatchFamily(ipv6 ? NfFamily.IPv6 : NfFamily.IPv4);
-
-    private static NfExpressions LoadDestination(NfExpressions rule, bool ipv6) =>
-        rule.Payload(NfPayloadBase.Network, ipv6 ? 24 : 16, ipv6 ? 16 : 4, 0);
 
     private static NfSet AddressSet(string set, bool ipv6) =>
         new(Of(set, ipv6)) { KeyType = ipv6 ? NfType.IPv6Address : NfType.IPv4Address, KeyLength = ipv6 ? 16 : 4 };

@@ -176,7 +176,7 @@ internal sealed class ContainerPortTables(NfFamily family, IngressHost host)
     private NfExpressions LoadKey(NfExpressions match, bool bound)
     {
         var next = bound ? _length / 4 : 0;
-        return (bound ? match.Payload(NfPayloadBase.Network, family == NfFamily.IPv4 ? 16 : 24, _length, 0) : match)
+        return (bound ? match.LoadDestination(family != NfFamily.IPv4) : match)
             .Meta(NfMeta.L4Protocol, next).Payload(NfPayloadBase.Transport, 2, 2, next + 1);
     }
 

@@ -286,7 +286,7 @@ internal sealed class NftSchema(NfFamily family, int vni, Entrance? entrance = n
             12);
 
     private NfExpressions SourceAddress(NfExpressions expressions, int register) =>
-        expressions.Payload(NfPayloadBase.Network, family == NfFamily.IPv4 ? 12 : 8, AddressLength, register);
+        expressions.LoadSource(family != NfFamily.IPv4, register);
 
     /// <summary>The VIP asked for, or the port that stands for it.</summary>
     private NfExpressions Vip(NfExpressions expressions, int register) => entrance switch
@@ -299,5 +299,5 @@ internal sealed class NftSchema(NfFamily family, int vni, Entrance? entrance = n
     };
 
     private NfExpressions DestinationAddress(NfExpressions expressions, int register) =>
-        expressions.Payload(NfPayloadBase.Network, family == NfFamily.IPv4 ? 16 : 24, AddressLength, register);
+        expressions.LoadDestination(family != NfFamily.IPv4, register);
 }
