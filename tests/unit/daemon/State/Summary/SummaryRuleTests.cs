@@ -54,6 +54,22 @@ public sealed class SummaryRuleTests
         Assert.Equal(expected, VipHealth.Of(snapshot, vip, Live("holds", "up"), nowUnixMs: 60_000).State);
     }
 
+    /// <remarks>The alerts fire on these states.</remarks>
+    [Theory]
+    [InlineData("holds", Degraded, "cannot carry the egress")]
+    [InlineData("dead", Down, "the traffic of its egress rules is dropped")]
+    public void An_egress_rule_needs_a_holder_that_can_carry_it(string lessee, HealthState expected, string reason)
+    {
+        var vip = new FloatingVip { Id = "v", Name = "v", Addresses = [], Interface = "eth0", Vrid = 1, Priority = 100 };
+        vip = vip with { Egress = [new(Net, "any", "internet")] };
+        var snapshot = Snapshot.From(With([]).ToContract() with { Vips = [vip], VipHolders = [new() { Set = "v", NodeId = NodeA }] });
+
+        var found = VipHealth.Of(snapshot, vip, Live(lessee, "up"), nowUnixMs: 60_000);
+
+        Assert.Equal(expected, found.State);
+        Assert.Contains(reason, found.Reason, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("up", "old", Ok)]
     [InlineData("up", "cut", Degraded)]
