@@ -62,8 +62,8 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
                 var used = RoutedThrough(named, client, address);
                 if (used != named)
                     hops.AddRange(used.Hops(inside).Except(hops).ToList());
-                if (used.Outside is not null
-                    && (address.AddressFamily == AddressFamily.InterNetwork ? used.Endpoint.Address4 : used.Endpoint.Address6) is { } source)
+                if ((address.AddressFamily == AddressFamily.InterNetwork ? used.Endpoint.Address4 : used.Endpoint.Address6) is { } source
+                    && used.Outside is not null)
                     paths.Add(Path(used, source, address, target.Port, udp, client, inside, host, rules));
             }
             if (paths.Count == 0 && hops.All(hop => hop.Ok))
